@@ -16,15 +16,19 @@ import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.FileStore;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.FileTime;
+import java.nio.file.attribute.PosixFileAttributes;
+import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.DateTimeException;
 import java.time.Duration;
@@ -34,6 +38,7 @@ import java.time.format.DateTimeFormatter;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
@@ -63,6 +68,12 @@ public class BackupFiles {
 
     /** Keeps 10% of the file system free, because etcd may share it and exits when its disk is full. */
     private static final int RESERVE_DIVISOR = 10;
+
+    private static final Set<PosixFilePermission> DIRECTORY_PERMISSIONS =
+            Set.copyOf(PosixFilePermissions.fromString("rwx------"));
+
+    /** Makes the configured backup directory writable in the agent's sandbox. */
+    private static final String ADAPT_COMMAND = "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
 
     private static final String CORRUPT_SUFFIX = ".corrupt";
     private static final Pattern NAME_PATTERN =
@@ -148,12 +159,8 @@ public class BackupFiles {
      */
     public Optional<String> blocker(long bytes) {
         try {
-            if (!Files.isDirectory(directory)) {
-                Files.createDirectory(
-                        directory, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
-            }
-            if (!Files.isWritable(directory)) {
-                return Optional.of(describeUnusableDirectory("permission denied"));
+            if (!ensureDirectory() || !Files.isWritable(directory)) {
+                return Optional.of(describeUnusableDirectory(diagnoseDirectory()));
             }
             FileStore fileStore = Files.getFileStore(directory);
             long freeBytes = fileStore.getUsableSpace();
@@ -164,14 +171,60 @@ public class BackupFiles {
                             + directory + " (" + FileSize.format(freeBytes) + " available). Free up space, point"
                             + " ETCD_AGENT_BACKUP_DIR to another disk, or lower ETCD_AGENT_BACKUP_RETENTION.");
         } catch (IOException e) {
-            return Optional.of(describeUnusableDirectory(e.toString()));
+            return Optional.of(describeUnusableDirectory(FileErrors.describe(e)));
+        }
+    }
+
+    /** Creates the directory if it is missing, and returns whether it exists. */
+    private boolean ensureDirectory() {
+        if (Files.isDirectory(directory)) {
+            return true;
+        }
+        try {
+            Files.createDirectory(directory, PosixFilePermissions.asFileAttribute(DIRECTORY_PERMISSIONS));
+            return true;
+        } catch (IOException e) {
+            log.debug("Cannot create {}: {}", directory, e.toString());
+            return false;
         }
     }
 
     private String describeUnusableDirectory(String reason) {
-        return "Cannot use the backup directory " + directory + ": " + reason
-                + ". Create it for the user that runs etcd, then run: /usr/lib/etcd-agent/etcd-agent-adapt"
-                + " && systemctl restart etcd-agent";
+        return "Cannot use the backup directory " + directory + ": " + reason;
+    }
+
+    /** Returns why the directory cannot be created or written to, followed by the remedy. */
+    private String diagnoseDirectory() throws IOException {
+        String user = System.getProperty("user.name", "?");
+        String createCommand = "install -d -o " + ShellWords.quote(user) + " -m 700 " + ShellWords.quote(directory)
+                + " && " + ADAPT_COMMAND;
+        String chooseAnother =
+                " Set ETCD_AGENT_BACKUP_DIR in /etc/default/etcd-agent to another path, then run: " + ADAPT_COMMAND;
+        Path existing = directory;
+        while (!Files.exists(existing, LinkOption.NOFOLLOW_LINKS)) {
+            existing = Objects.requireNonNull(existing.getParent());
+        }
+        if (!Files.isDirectory(existing)) {
+            return existing + " is not a directory." + chooseAnother;
+        }
+        PosixFileAttributes attributes = Files.readAttributes(existing, PosixFileAttributes.class);
+        boolean isAncestor = !existing.equals(directory);
+        // systemd hides a directory, such as /home, by mounting one without permissions over it.
+        if (attributes.permissions().isEmpty() || (isAncestor && !Files.isExecutable(existing))) {
+            return "user " + user + " cannot access " + existing + " from the agent's sandbox." + chooseAnother;
+        }
+        if (isAncestor) {
+            return "it does not exist, and the agent cannot create it. To create it, run: " + createCommand;
+        }
+        if (attributes.owner().getName().equals(user)
+                && attributes.permissions().containsAll(DIRECTORY_PERMISSIONS)) {
+            return "it is read-only in the agent's sandbox. Make sure that its file system is mounted read-write, then run: "
+                    + ADAPT_COMMAND;
+        }
+        // The command changes the owner, which would break other users of a shared directory such as /var/backups.
+        return "user " + user
+                + " cannot write to it. If other programs use it, set ETCD_AGENT_BACKUP_DIR to a subdirectory."
+                + " Otherwise, run: " + createCommand;
     }
 
     /** Deletes the temporary files of a failed or interrupted backup. */

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.testing.StoreWriter;
+import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.lang.reflect.Proxy;
@@ -34,6 +35,10 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -65,12 +70,7 @@ class BackupFilesTest {
     @BeforeEach
     void setUp() {
         directory = parent.resolve("backups");
-        files = new BackupFiles(
-                directory,
-                "host1",
-                new Retention(2, HOUR.multipliedBy(3)),
-                new ProcessLauncher(),
-                new FakeTime(System::nanoTime, () -> now));
+        files = filesIn(directory);
         assertTrue(files.blocker(1).isEmpty());
     }
 
@@ -334,17 +334,42 @@ class BackupFilesTest {
     }
 
     @Test
-    void blocker_directoryCannotBeCreated_includesRemedy() {
-        BackupFiles missingParent = new BackupFiles(
-                parent.resolve("not/there"),
+    void blocker_missingParent_suggestsCommandThatCreatesDirectory() throws Exception {
+        BackupFiles missing = filesIn(parent.resolve("not there/backups"));
+
+        String blocker = missing.blocker(1).orElseThrow();
+
+        Matcher command =
+                Pattern.compile("(install -d .*) && \\S*etcd-agent-adapt").matcher(blocker);
+        assertTrue(command.find(), blocker);
+        Command.Result result =
+                new ProcessLauncher().run(new Command(List.of("sh", "-c", command.group(1)), Duration.ofSeconds(30)));
+        assertTrue(result.succeeded(), result::stderr);
+        assertEquals(Optional.empty(), missing.blocker(1));
+    }
+
+    /** Creating the directory would fail or have no effect, so the operator must choose another path. */
+    @Test
+    void blocker_unusablePath_suggestsAnotherDirectory() throws Exception {
+        Path file = Files.createFile(parent.resolve("file"));
+        Path danglingLink = Files.createSymbolicLink(parent.resolve("link"), parent.resolve("missing"));
+        // systemd hides a directory, such as /home, by mounting one without permissions over it.
+        Path hidden = Files.createDirectory(parent.resolve("home"), PosixFilePermissions.asFileAttribute(Set.of()));
+
+        for (Path path : List.of(file, file.resolve("backups"), danglingLink, hidden.resolve("etcd/backups"))) {
+            String blocker = filesIn(path).blocker(1).orElseThrow();
+
+            assertTrue(blocker.contains("ETCD_AGENT_BACKUP_DIR"), blocker);
+            assertFalse(blocker.contains("install -d") || blocker.contains("Exception"), blocker);
+        }
+    }
+
+    private BackupFiles filesIn(Path path) {
+        return new BackupFiles(
+                path,
                 "host1",
-                new Retention(1, HOUR),
+                new Retention(2, HOUR.multipliedBy(3)),
                 new ProcessLauncher(),
-                new FakeTime(System::nanoTime));
-
-        String blocker = missingParent.blocker(1).orElseThrow();
-
-        assertTrue(
-                blocker.contains("Cannot use the backup directory") && blocker.contains("etcd-agent-adapt"), blocker);
+                new FakeTime(System::nanoTime, () -> now));
     }
 }
