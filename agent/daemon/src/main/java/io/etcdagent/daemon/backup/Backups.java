@@ -54,6 +54,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -175,7 +176,7 @@ public final class Backups implements AutoCloseable {
     /** The latest on-demand backup or verification. While it is running, only the loop thread modifies this field. */
     private volatile @Nullable BackupTask task;
 
-    /** The progress of the backup that is being created, if any. */
+    /** The progress of the latest on-demand backup. Retained after the transfer, because later steps may be slow. */
     private volatile @Nullable TransferProgress transfer;
 
     private volatile boolean verifyRequested;
@@ -473,7 +474,7 @@ public final class Backups implements AutoCloseable {
 
     private void tryBackUp(Duration interval) {
         try {
-            backUp();
+            backUp(progress -> {});
         } catch (SnapshotException e) {
             log.warn("Scheduled backup failed: {}", e.getMessage());
             lastError = "The last backup failed: " + e.getMessage();
@@ -527,7 +528,7 @@ public final class Backups implements AutoCloseable {
     }
 
     /** Backs up the local member and publishes the result to the other agents. */
-    private Backup backUp() throws SnapshotException {
+    private Backup backUp(Consumer<TransferProgress> onProgress) throws SnapshotException {
         long startNanos = time.nanos();
         LocalNode localNode =
                 node.get().orElseThrow(() -> new SnapshotException("The local etcd has not responded yet."));
@@ -543,12 +544,9 @@ public final class Backups implements AutoCloseable {
             // After data loss, an old backup may be the only copy of the lost writes.
             boolean deleteExpired = loss.equals(DataLoss.NONE);
             // An empty name selects the local member.
-            backup = files.create(
-                    memberFinder.find(""), localNode.member(), deleteExpired, progress -> transfer = progress);
+            backup = files.create(memberFinder.find(""), localNode.member(), deleteExpired, onProgress);
         } catch (EtcdException e) {
             throw new SnapshotException(e.getMessage(), e);
-        } finally {
-            transfer = null;
         }
         Duration duration = Duration.ofNanos(time.nanos() - startNanos);
         log.info(
@@ -616,6 +614,7 @@ public final class Backups implements AutoCloseable {
         }
         if (!running) {
             verifyRequested = request.verify();
+            transfer = null;
             task = new BackupTask(
                     time.now().toString(),
                     OperationState.RUNNING,
@@ -659,7 +658,7 @@ public final class Backups implements AutoCloseable {
         if (reason.isPresent()) {
             throw new SnapshotException(reason.get());
         }
-        Backup backup = backUp();
+        Backup backup = backUp(progress -> transfer = progress);
         lastRequestedFile = backup.file();
         String message = "Created and verified " + backup.file() + " (" + FileSize.format(backup.bytes())
                 + ", revision " + backup.revision() + ").";

@@ -2,12 +2,17 @@ package io.etcdagent.daemon.backup;
 
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.SharedState;
+import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeHooks;
@@ -16,11 +21,21 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.BackupsView.BackupTask;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.transfer.TransferProgress;
+import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
@@ -31,6 +46,8 @@ import org.junit.jupiter.api.Test;
 class BackupsTest {
 
     private static final OptionalInt INELIGIBLE = OptionalInt.empty();
+    private static final Path DIRECTORY = Path.of("/nowhere");
+    private static final BackupFiles.Retention RETENTION = new BackupFiles.Retention(1, Duration.ZERO);
 
     /** Returns the ranks of m1, m2 and m3, given the member that created the last backup (0 for none). */
     private static List<OptionalInt> ranks(ClusterFixture cluster, int lastMember) {
@@ -82,7 +99,7 @@ class BackupsTest {
     @Test
     void submit_otherRequestTypeRunning_isRefused() throws Exception {
         for (boolean verify : new boolean[] {true, false}) {
-            Backups backups = newBackups();
+            Backups backups = newBackups(new PausingFiles());
             BackupsView view = backups.submit(new BackupRequest(verify));
             assertEquals(view, backups.submit(new BackupRequest(verify)));
 
@@ -96,23 +113,74 @@ class BackupsTest {
         }
     }
 
-    private static Backups newBackups() {
+    @Test
+    void view_afterTransfer_doesNotRevertToInitialMessage() throws Exception {
+        PausingFiles files = new PausingFiles();
+        try (Backups backups = newBackups(files)) {
+            BackupTask initial = backups.submit(new BackupRequest(false)).task();
+            backups.start();
+            try {
+                assertTrue(files.paused.await(1, TimeUnit.MINUTES));
+
+                BackupTask current = Objects.requireNonNull(backups.view().task());
+                assertEquals(OperationState.RUNNING, current.state());
+                assertNotEquals(initial, current);
+            } finally {
+                files.resumed.complete(true);
+            }
+        }
+    }
+
+    /** Pretends to create a backup, and pauses in the first step after that. */
+    private static final class PausingFiles extends BackupFiles {
+        private final CountDownLatch paused = new CountDownLatch(1);
+        private final CompletableFuture<Boolean> resumed = new CompletableFuture<>();
+
+        PausingFiles() {
+            super(DIRECTORY, "host1", RETENTION, new ProcessLauncher(), new SystemTime());
+        }
+
+        @Override
+        public Optional<String> blocker(long bytes) {
+            return Optional.empty();
+        }
+
+        @Override
+        public Backup create(
+                EtcdConnection member,
+                MemberId expectedId,
+                boolean deleteExpired,
+                Consumer<TransferProgress> onProgress) {
+            onProgress.accept(new TransferProgress(1, 1, Duration.ZERO));
+            return new Backup(DIRECTORY.resolve("etcd.db"), Instant.EPOCH, 1, 1, false);
+        }
+
+        @Override
+        public List<Backup> findHigherRevisions(Backup latest) {
+            paused.countDown();
+            resumed.join();
+            return List.of();
+        }
+    }
+
+    private static Backups newBackups(BackupFiles files) {
         Time time = new SystemTime();
         Duration callTimeout = Duration.ofSeconds(1);
         Keys keys = new Keys("/backups");
-        Path directory = Path.of("/nowhere");
-        BackupFiles.Retention retention = new BackupFiles.Retention(1, Duration.ZERO);
         EtcdFailover etcd = new EtcdFailover(List::of, callTimeout, time::nanos);
         SharedState cache = new SharedState(etcd, keys, callTimeout, callTimeout, time);
         return new Backups(
-                new Backups.BackupConfig(Optional.empty(), directory, retention),
-                new BackupFiles(directory, "host1", retention, new ProcessLauncher(), time),
-                new BackupHooks(directory, new FakeHooks(), time),
-                member -> {
-                    throw new AssertionError("Unexpected member lookup");
-                },
+                new Backups.BackupConfig(Optional.empty(), DIRECTORY, RETENTION),
+                files,
+                new BackupHooks(DIRECTORY, new FakeHooks(), time),
+                member -> (EtcdConnection) Proxy.newProxyInstance(
+                        EtcdConnection.class.getClassLoader(),
+                        new Class<?>[] {EtcdConnection.class},
+                        (proxy, method, arguments) -> {
+                            throw new UnsupportedOperationException(method.getName());
+                        }),
                 () -> ClusterFixture.of(1).cluster(),
-                Optional::empty,
+                () -> Optional.of(new LocalNode(ClusterFixture.CLUSTER_ID, id(1), "m1", "host1")),
                 etcd,
                 cache,
                 new AgentRegistry(cache, keys, callTimeout, Optional::empty, time),
