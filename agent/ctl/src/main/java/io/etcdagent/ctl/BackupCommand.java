@@ -11,6 +11,7 @@ import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.client.AgentException;
@@ -34,6 +35,7 @@ import picocli.CommandLine.Command;
 class BackupCommand implements Subcommand {
 
     private static final long POLL_INTERVAL_MILLIS = 100;
+    private static final NextStep CREATE_BACKUP = new NextStep("To create a new backup", "etcd-agentctl backup now");
 
     static CommandLine commandLine() {
         return new CommandLine(new BackupCommand())
@@ -141,10 +143,10 @@ class BackupCommand implements Subcommand {
         boolean succeeded = task.state() == OperationState.SUCCEEDED;
         String outcome =
                 (request.verify() ? "Verification " : "Backup ") + task.state().wireName() + ".";
-        ctl.print(
-                task,
-                result -> NoticeLayout.format(
-                        Notice.of(outcome).withDetail(result.message()), succeeded ? Color.GREEN : Color.RED));
+        Notice notice = Notice.of(outcome)
+                .withDetail(task.message())
+                .withNext(request.verify() && !succeeded ? List.of(CREATE_BACKUP) : List.of());
+        ctl.print(task, result -> NoticeLayout.format(notice, succeeded ? Color.GREEN : Color.RED));
         return succeeded ? ExitCode.OK : ExitCode.FAILED;
     }
 

@@ -283,6 +283,14 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
+    void backupVerify_failed_suggestsNewBackup() throws IOException {
+        startAgent(json(new BackupsView(
+                "/b", null, null, List.of(), new BackupTask("1", OperationState.FAILED, "a.db is corrupt."), null)));
+
+        assertEquals(1, assertOutContains("etcd-agentctl backup now", ctl("backup", "verify")));
+    }
+
+    @Test
     void backupNow_agentRestarted_reportsUnknownResult() throws IOException {
         startAgent(
                 json(new BackupsView(
