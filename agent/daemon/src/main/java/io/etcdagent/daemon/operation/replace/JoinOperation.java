@@ -336,10 +336,17 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 error = e.getMessage();
             }
         }
+        return removalFailed(result, member, error);
+    }
+
+    /** Adds a failed removal of the replaced member to the result. An earlier failure remains the summary. */
+    static OperationResult removalFailed(OperationResult result, ReplacedMember member, String error) {
+        Notice notice = result.state() == OperationState.SUCCEEDED
+                ? result.notice().asCauseOf("The new member has joined, but " + member.label() + " was not removed.")
+                : result.notice();
         return OperationResult.of(
                 OperationState.FAILED,
-                result.notice()
-                        .withDetail(member.label() + " was not removed: " + error)
+                notice.withDetail("Cannot remove " + member.label() + ": " + error)
                         .withNext(new NextStep("To remove it", "etcd-agentctl leave").on(member.host())));
     }
 
