@@ -45,7 +45,8 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error) {
                 state == CheckState.UNKNOWN ? null : (double) reasons.size(),
                 null,
                 "count",
-                "The change will take effect at the next start of etcd, even an unplanned one after a crash or a reboot.",
+                "etcd applies changes to its binary, settings and CA files only when it starts, which may be after a"
+                        + " crash or a reboot.",
                 isPending()
                         ? "Restart the members that have changed: etcd-agentctl rolling-restart --if-required"
                         : null);
