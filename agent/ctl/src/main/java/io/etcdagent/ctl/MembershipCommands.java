@@ -66,7 +66,7 @@ final class MembershipCommands {
                         + " be restarted again. To remove a running member, run 'etcd-agentctl leave' on its"
                         + " host.",
                 "Refused if the member is responding. A powered-off host is indistinguishable from a partitioned"
-                        + " one, so you must confirm that the host is lost with --override host-lost.",
+                        + " one. Use --override host-lost to confirm that the host is permanently lost.",
                 "Gates that can be overridden: host-lost."
             },
             footer = {

@@ -399,8 +399,8 @@ final class OperationCommands {
             }
             if (!ctl.terminal().interactive()) {
                 throw CommandException.usage(
-                        "Cannot ask for confirmation without a terminal. Add --confirm NAME, or --dry-run to see"
-                                + " the plan.");
+                        "Cannot ask for confirmation without a terminal. To confirm, pass the cluster token or ID with"
+                                + " --confirm. To see the plan, add --dry-run.");
             }
             if (runner.runToCompletion(rebuildRequest(null).withDryRun(true)).state() != OperationState.SUCCEEDED) {
                 return ExitCode.REFUSED;

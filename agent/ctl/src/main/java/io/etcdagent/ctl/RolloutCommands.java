@@ -99,9 +99,10 @@ final class RolloutCommands {
             name = "upgrade",
             description = {
                 "Upgrade etcd on all members, one at a time",
-                "Every agent first checks its host's settings and data, and a backup is created. Members that already run"
-                        + " VERSION are skipped. A failure pauses the upgrade. Until the last member is upgraded, you can"
-                        + " roll back by running this command with the previous version. Requires /etc/etcd-agent/cluster.key on every host."
+                "Runs the preflight checks on every host and creates a backup before the upgrade starts. Members that"
+                        + " already run VERSION are skipped. A failure pauses the upgrade. Until the last member is"
+                        + " upgraded, you can roll back by running this command with the previous version. Requires"
+                        + " /etc/etcd-agent/cluster.key on every host."
             },
             footer = {
                 "  etcd-agentctl upgrade 3.6.17 --hook install-etcd-archive --dry-run",
