@@ -239,9 +239,12 @@ public final class RebuildGates {
     }
 
     /**
-     * Passes if the state of every other voter is known and the unresponsive voters cannot have formed a quorum without
-     * this node. Otherwise only an operator can determine whether they are serving clients or have newer data. The
-     * local member's uptime is irrelevant, because the member may have been partitioned.
+     * Passes if the state of every other voter is known and no unresponsive voter can have acknowledged a write that
+     * the rebuild would drop. Otherwise only an operator can determine whether they are serving clients or have newer
+     * data. The local member's uptime is irrelevant, because the member may have been partitioned.
+     *
+     * <p>A leader acknowledges a write before its followers learn that it is committed. The commit index of a
+     * follower, local or remote, therefore does not cover the last writes of a leader that is down.
      */
     private static GateResult membersLost(RebuildContext context) {
         List<Peer> unreachableVoters = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
@@ -255,15 +258,27 @@ public final class RebuildGates {
         }
         List<Peer> unresponsiveVoters =
                 context.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
-        if (unresponsiveVoters.size() >= context.quorum()) {
+        if (unresponsiveVoters.isEmpty()) {
+            return pass("The state of every other voter is known.");
+        }
+        String remedy =
+                "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost, or if you intend to discard it.";
+        if (context.peers(Peer::voter).size() >= context.quorum()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
                     "These unresponsive members may have accepted writes that this node has not received: "
                             + join(unresponsiveVoters, Peer::label) + ".",
-                    "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost, or if you intend to discard it.");
+                    remedy);
+        }
+        if (context.wal() instanceof WalState.Backlog backlog && backlog.uncommitted() > 0) {
+            return failWithOverride(
+                    GateId.MEMBERS_LOST,
+                    "These unresponsive members may have committed the last writes in the local WAL, which a rebuild drops: "
+                            + join(unresponsiveVoters, Peer::label) + ".",
+                    remedy);
         }
         List<String> unlistedIds = context.findUnlistedMembers();
-        if (!unresponsiveVoters.isEmpty() && !unlistedIds.isEmpty()) {
+        if (!unlistedIds.isEmpty()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
                     "The database lists members that are unknown to this agent: " + String.join(", ", unlistedIds)
@@ -271,9 +286,7 @@ public final class RebuildGates {
                     "Run the rebuild on one of them. Override this gate only if they are permanently lost.");
         }
         return pass("The state of every other voter is known."
-                + (unresponsiveVoters.isEmpty()
-                        ? ""
-                        : " If a voter is down but its data is intact, start it instead of rebuilding."));
+                + " If a voter is down but its data is intact, start it instead of rebuilding.");
     }
 
     private static GateResult dataSource(DataSource source) {

@@ -155,11 +155,35 @@ class RebuildGatesTest {
     void membersLost_unreachableVoter_requiresOverride() {
         overrideMembersLost = false;
         local = new LocalState(false, OptionalLong.of(41));
-        peers = List.of(respondingPeer(41), unresponsivePeer(DEAD));
+        cluster = ClusterFixture.of(2).readFails(1).unreachable(2);
+        peers = List.of(unresponsivePeer(DEAD));
         assertPasses();
 
-        peers = List.of(respondingPeer(41), unresponsivePeer(UNKNOWN));
+        peers = List.of(unresponsivePeer(UNKNOWN));
 
+        assertSuggestsOverride(GateId.MEMBERS_LOST);
+    }
+
+    /** The dead leader may have acknowledged a write that the responding peer has not marked as committed. */
+    @Test
+    void membersLost_quorumOfRespondingAndDeadPeers_requiresOverride() {
+        overrideMembersLost = false;
+        local = new LocalState(false, OptionalLong.of(41));
+        peers = List.of(respondingPeer(41), unresponsivePeer(DEAD));
+        assertSuggestsOverride(GateId.MEMBERS_LOST);
+
+        cluster = ClusterFixture.of(4).readFails(1).readFails(2).unreachable(3).unreachable(4);
+        local = new LocalState(true, OptionalLong.of(41));
+        peers = List.of(respondingPeer(41), unresponsivePeer(DEAD), unresponsivePeer(DEAD));
+        assertSuggestsOverride(GateId.MEMBERS_LOST);
+    }
+
+    @Test
+    void membersLost_deadPeerMayHaveCommittedEndOfLocalWal_requiresOverride() {
+        overrideMembersLost = false;
+        cluster = ClusterFixture.of(2).readFails(1).unreachable(2);
+        peers = List.of(unresponsivePeer(DEAD));
+        wal = new WalState.Backlog(0, 1);
         assertSuggestsOverride(GateId.MEMBERS_LOST);
     }
 
