@@ -446,16 +446,24 @@ class AdviceSimulationTest {
         });
     }
 
-    @Test
-    void crashRecoveryKeepsStartingRolledBackMember() {
+    @ParameterizedTest
+    @EnumSource(names = {"REBOOT_LOCK", "RESTART", "STOP", "UPDATE_PEER_URL"})
+    void crashRecoveryKeepsStartingRolledBackMember(OperationKind kind) {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.host1;
             SimulatedHost.DiskImage image = host.saveDiskImage();
             cluster.write(cluster.host2, LOST_WRITES);
             cluster.fixture.settle();
             cluster.fixture.settle();
-            cluster.fixture.submit(host, OperationRequest.of(OperationKind.RESTART));
-            assertTrue(cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
+            if (kind == OperationKind.UPDATE_PEER_URL) {
+                cluster.changePeerUrl(host);
+                cluster.fixture.settle();
+            }
+            cluster.fixture.submit(host, OperationRequest.of(kind));
+            // A reboot lock leaves the stop to the reboot.
+            assertEquals(
+                    kind != OperationKind.REBOOT_LOCK,
+                    cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
             cluster.lose(cluster.host2, cluster.host3);
             host.restoreDataImage(image);
             cluster.fixture.await("the host is up", host::isAgentResponsive);
