@@ -309,6 +309,16 @@ scenario_backup_rehearsal_and_corruption() {
     for name in "${cluster_hosts[@]}"; do assert restart_agent_with "$name" || return 1; done
 }
 
+# The agent could create these directories, but only in its private /tmp and /var/tmp.
+scenario_backup_refuses_private_tmp() {
+    local directory
+    for directory in /tmp/backups /var/tmp/backups; do
+        assert restart_agent_with host1 "Environment=ETCD_AGENT_BACKUP_DIR=$directory" && assert await_idle_cluster &&
+            assert exits_with 1 ctl host1 backup now && assert output_contains ETCD_AGENT_BACKUP_DIR || return 1
+    done
+    assert restart_agent_with host1
+}
+
 backup_directory=/var/lib/etcd-agent/backups
 
 # Prints HOST/FILE for each valid backup.

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.FileErrors;
+import io.etcdagent.daemon.storage.MountTable;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.CorruptionException;
@@ -74,6 +75,9 @@ public class BackupFiles {
 
     /** Makes the configured backup directory writable in the agent's sandbox. */
     private static final String ADAPT_COMMAND = "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
+
+    private static final String CHOOSE_ANOTHER_DIRECTORY =
+            " Set ETCD_AGENT_BACKUP_DIR in /etc/default/etcd-agent to another path, then run: " + ADAPT_COMMAND;
 
     private static final String CORRUPT_SUFFIX = ".corrupt";
     private static final Pattern NAME_PATTERN =
@@ -162,6 +166,11 @@ public class BackupFiles {
             if (!ensureDirectory() || !Files.isWritable(directory)) {
                 return Optional.of(describeUnusableDirectory(diagnoseDirectory()));
             }
+            if (MountTable.of(directory).isInPrivateTmp(directory.toRealPath())) {
+                return Optional.of(describeUnusableDirectory(
+                        "it is in the agent's private temporary directory, which systemd deletes when the agent stops."
+                                + CHOOSE_ANOTHER_DIRECTORY));
+            }
             FileStore fileStore = Files.getFileStore(directory);
             long freeBytes = fileStore.getUsableSpace();
             return freeBytes - bytes >= fileStore.getTotalSpace() / RESERVE_DIVISOR
@@ -198,20 +207,19 @@ public class BackupFiles {
         String user = System.getProperty("user.name", "?");
         String createCommand = "install -d -o " + ShellWords.quote(user) + " -m 700 " + ShellWords.quote(directory)
                 + " && " + ADAPT_COMMAND;
-        String chooseAnother =
-                " Set ETCD_AGENT_BACKUP_DIR in /etc/default/etcd-agent to another path, then run: " + ADAPT_COMMAND;
         Path existing = directory;
         while (!Files.exists(existing, LinkOption.NOFOLLOW_LINKS)) {
             existing = Objects.requireNonNull(existing.getParent());
         }
         if (!Files.isDirectory(existing)) {
-            return existing + " is not a directory." + chooseAnother;
+            return existing + " is not a directory." + CHOOSE_ANOTHER_DIRECTORY;
         }
         PosixFileAttributes attributes = Files.readAttributes(existing, PosixFileAttributes.class);
         boolean isAncestor = !existing.equals(directory);
         // systemd hides a directory, such as /home, by mounting one without permissions over it.
         if (attributes.permissions().isEmpty() || (isAncestor && !Files.isExecutable(existing))) {
-            return "user " + user + " cannot access " + existing + " from the agent's sandbox." + chooseAnother;
+            return "user " + user + " cannot access " + existing + " from the agent's sandbox."
+                    + CHOOSE_ANOTHER_DIRECTORY;
         }
         if (isAncestor) {
             return "it does not exist, and the agent cannot create it. To create it, run: " + createCommand;

@@ -19,7 +19,6 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -41,8 +40,6 @@ import org.slf4j.LoggerFactory;
 public final class DataDirectory {
 
     private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
-
-    private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
 
     /** The owner of the start inhibitor on a host whose member has left the cluster. */
     public static final String LEAVE_OWNER = "leave";
@@ -68,7 +65,7 @@ public final class DataDirectory {
 
     private final Path directory;
     private final Path wal;
-    private final Path mounts;
+    private final MountTable mounts;
 
     /**
      * Creates a handle.
@@ -77,18 +74,13 @@ public final class DataDirectory {
      * @param wal etcd's {@code --wal-dir}, if set
      */
     public DataDirectory(Path directory, Optional<Path> wal) {
-        this(directory, wal, mountTable(directory));
+        this(directory, wal, MountTable.of(directory));
     }
 
-    DataDirectory(Path directory, Optional<Path> wal, Path mounts) {
+    DataDirectory(Path directory, Optional<Path> wal, MountTable mounts) {
         this.directory = directory.normalize();
         this.wal = wal.orElse(directory.resolve("member/wal")).normalize();
         this.mounts = mounts;
-    }
-
-    /** Returns the mount table of this process (proc(5)). */
-    static Path mountTable(Path directory) {
-        return directory.getFileSystem().getPath("/proc/self/mountinfo");
     }
 
     public Path path() {
@@ -139,7 +131,7 @@ public final class DataDirectory {
      * @throws IOException if the data cannot be replaced. The message includes the remedy
      */
     public void checkReplaceable() throws IOException {
-        if (Files.isSymbolicLink(member()) || (exists(member()) && isMountPoint(member().toRealPath(), mounts))) {
+        if (Files.isSymbolicLink(member()) || (exists(member()) && mounts.isMountPoint(member().toRealPath()))) {
             throw new IOException(
                     member() + " is a symbolic link or a mount point, so it cannot be renamed. Link or mount "
                             + directory + " instead");
@@ -158,23 +150,6 @@ public final class DataDirectory {
                     + " exists and belongs to etcd's user, then run"
                     + " '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
         }
-    }
-
-    /**
-     * Returns whether the directory is a mount point and thus cannot be renamed. This includes the {@code
-     * ReadWritePaths=} of the agent's service.
-     *
-     * @param directory a path without symbolic links
-     */
-    static boolean isMountPoint(Path directory, Path mounts) throws IOException {
-        return Files.readAllLines(mounts).stream()
-                .map(line -> line.split(" ", 6))
-                .filter(fields -> fields.length > 5)
-                .map(fields -> OCTAL_ESCAPE
-                        .matcher(fields[4])
-                        .replaceAll(octal ->
-                                Matcher.quoteReplacement(String.valueOf((char) Integer.parseInt(octal.group(1), 8)))))
-                .anyMatch(mountPoint -> mountPoint.equals(directory.toString()));
     }
 
     // ---- start inhibitor ----

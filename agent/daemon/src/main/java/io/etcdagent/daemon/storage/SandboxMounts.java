@@ -38,7 +38,7 @@ public final class SandboxMounts {
     /** Returns whether the directory is mounted in the sandbox. Returns true on error, to avoid a false report. */
     private static boolean isMounted(Path path) {
         try {
-            return DataDirectory.isMountPoint(path.toRealPath(), DataDirectory.mountTable(path));
+            return MountTable.of(path).isMountPoint(path.toRealPath());
         } catch (IOException e) {
             return true;
         }

@@ -50,11 +50,11 @@ class DataDirectoryTest {
     }
 
     private DataDirectory withDefaultWal() {
-        return new DataDirectory(data, Optional.empty(), mounts);
+        return new DataDirectory(data, Optional.empty(), new MountTable(mounts));
     }
 
     private DataDirectory withSeparateWal() {
-        return new DataDirectory(data, Optional.of(wal), mounts);
+        return new DataDirectory(data, Optional.of(wal), new MountTable(mounts));
     }
 
     /** Stages a database and a WAL of two segments, and creates the start inhibitor. */

@@ -1,0 +1,78 @@
+package io.etcdagent.daemon.storage;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Comparator;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** Reads a mount table in the format of {@code /proc/PID/mountinfo} (proc(5)). Paths must not contain symbolic links. */
+public final class MountTable {
+
+    private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
+
+    /** Part of the name of the directories that systemd creates in the host's /tmp and /var/tmp for a service. */
+    private static final String PRIVATE_TMP_PREFIX = "/systemd-private-";
+
+    /**
+     * One line of the table.
+     *
+     * @param root the directory that is mounted, relative to its own file system
+     */
+    private record Mount(String root, String mountPoint) {
+
+        boolean contains(Path path) {
+            return mountPoint.equals("/") || (path + "/").startsWith(mountPoint + "/");
+        }
+    }
+
+    private final Path file;
+
+    MountTable(Path file) {
+        this.file = file;
+    }
+
+    /** Returns the mount table of this process, in the file system of the given path. */
+    public static MountTable of(Path path) {
+        return new MountTable(path.getFileSystem().getPath("/proc/self/mountinfo"));
+    }
+
+    /**
+     * Returns whether the directory is a mount point and thus cannot be renamed. This includes the {@code
+     * ReadWritePaths=} of the agent's service.
+     */
+    boolean isMountPoint(Path directory) throws IOException {
+        return read().stream().anyMatch(mount -> mount.mountPoint().equals(directory.toString()));
+    }
+
+    /**
+     * Returns whether the path is in a temporary directory that systemd deletes when the service stops ({@code
+     * PrivateTmp=} in systemd.exec(5)).
+     */
+    public boolean isInPrivateTmp(Path path) throws IOException {
+        // The sort is stable, and a later mount hides an earlier one at the same mount point.
+        return read().stream()
+                .filter(mount -> mount.contains(path))
+                .sorted(Comparator.comparingInt(mount -> mount.mountPoint().length()))
+                .reduce((hidden, visible) -> visible)
+                .map(mount -> mount.root().contains(PRIVATE_TMP_PREFIX))
+                .orElse(false);
+    }
+
+    private List<Mount> read() throws IOException {
+        return Files.readAllLines(file).stream()
+                .map(line -> line.split(" ", 6))
+                .filter(fields -> fields.length > 5)
+                .map(fields -> new Mount(fields[3], unescape(fields[4])))
+                .toList();
+    }
+
+    private static String unescape(String field) {
+        return OCTAL_ESCAPE
+                .matcher(field)
+                .replaceAll(
+                        octal -> Matcher.quoteReplacement(String.valueOf((char) Integer.parseInt(octal.group(1), 8))));
+    }
+}
