@@ -299,7 +299,7 @@ public final class Rollouts implements AutoCloseable {
             return Optional.ofNullable(latest);
         }
 
-        /** Discards the latest state after the rollout was deleted from etcd. */
+        /** Discards the latest state once the cluster has no rollout of its own. */
         synchronized void clear() {
             latest = null;
         }
@@ -360,6 +360,8 @@ public final class Rollouts implements AutoCloseable {
         if (local.isPresent() && !rollout.belongsTo(local.get().cluster())) {
             statusLog.info(
                     "{}", rollout.describeClusterMismatch(local.get().cluster()).text());
+            // The agent may have seen this rollout before it switched to the rebuilt cluster.
+            subscribers.clear();
             return;
         }
         if (!rollout.isActive()) {
