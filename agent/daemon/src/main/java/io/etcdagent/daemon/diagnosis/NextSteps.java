@@ -110,7 +110,7 @@ final class NextSteps {
                             "{stop}; " + RECOVER + " --override data-unusable --reason 'wrong data'")
                     .onlyIf(Condition.LOSS_ACCEPTED));
         }
-        return isRunning(evidence) && evidence.notServing().isMet()
+        return canStop(evidence) && evidence.notServing().isMet()
                 ? List.of(new NextStep("To see which member the data belongs to", "{stop}; " + DIAGNOSE))
                 : List.of();
     }
@@ -192,7 +192,7 @@ final class NextSteps {
         long healthyVoters = otherMembers.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
-        if (needsStop && isRunning(evidence) && !isNeededForQuorum(evidence, list) && !wouldAgentUndoStop(evidence)) {
+        if (needsStop && canStop(evidence) && !isNeededForQuorum(evidence, list)) {
             steps.add(new NextStep("Stop etcd", "{stop}"));
         }
         if (cluster.servingVoters().isEmpty()) {
@@ -261,6 +261,11 @@ final class NextSteps {
                 || evidence.lastOperation()
                         .filter(operation -> operation.kind() == OperationKind.RESTART && operation.isControllingUnit())
                         .isPresent();
+    }
+
+    /** Returns whether etcd is running and would stay down after a manual stop. */
+    private static boolean canStop(Evidence evidence) {
+        return isRunning(evidence) && !wouldAgentUndoStop(evidence);
     }
 
     private static boolean isRunning(Evidence evidence) {
@@ -372,7 +377,7 @@ final class NextSteps {
                     evidence, "This member belongs to the expected cluster. To check the others"));
         }
         return List.of(
-                isRunning(evidence)
+                canStop(evidence)
                         ? new NextStep("To see which cluster its data belongs to", "{stop}; " + DIAGNOSE)
                         : new NextStep("To check which cluster has a quorum", "etcd-agentctl health")
                                 .on(Scope.OTHER_HOSTS));
