@@ -158,11 +158,8 @@ public final class DisruptionUnlocker {
                     .withDetail(unhealthyReason.get());
             throw refusal(
                     disruption.isDefragmentation()
-                            ? notice.withDetail(
-                                            "Wait until the member responds. The agent did not stop it and will not start it.")
-                                    .withNext(
-                                            "If etcd is down",
-                                            localEtcd.unit().manualCommands().start())
+                            ? notice.withDetail("The member does not respond until its defragmentation has finished.")
+                                    .withNext(NextStep.diagnose())
                             : notice.withNext(NextCommands.START));
         }
     }
