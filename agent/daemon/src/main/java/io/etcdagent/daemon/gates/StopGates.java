@@ -445,10 +445,12 @@ public final class StopGates {
                     new NextStep("To see who removed it, run on each node", "journalctl -u etcd-agent -g ' -> '"));
         }
         if (record instanceof RecordState.OwnedByOther other) {
+            // If the cluster is split, the owner may belong to the other cluster and cannot remove this record.
             return fail(
-                    other.description() + ".",
-                    new NextStep("To inspect the disruption record", "etcd-agentctl lock"),
-                    UNLOCK);
+                            other.description() + ".",
+                            new NextStep("To inspect the disruption record", "etcd-agentctl lock"),
+                            UNLOCK)
+                    .withCause(GateId.CLUSTER_REACHABLE);
         }
         return fail(
                         "Cannot read the disruption record: " + ((RecordState.Unknown) record).reason() + ".",

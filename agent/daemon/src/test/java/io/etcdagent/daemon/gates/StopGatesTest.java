@@ -298,6 +298,14 @@ class StopGatesTest extends AbstractGatesTest {
     }
 
     @Test
+    void rootCauses_unreachableCluster_omitDisruptionRecord() {
+        RecordState record = new RecordState.OwnedByOther("m2, restart op-2", "host2");
+
+        assertRootCauses(threeMembers().noMemberList().record(record), GateId.CLUSTER_REACHABLE);
+        assertRootCauses(threeMembers().record(record), GateId.NO_OTHER_DISRUPTION);
+    }
+
+    @Test
     void rootCauses_noMemberList_omitMemberGates() {
         assertRootCauses(threeMembers().noMemberList(), GateId.CLUSTER_REACHABLE);
     }
