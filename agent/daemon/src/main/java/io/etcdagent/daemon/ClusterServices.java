@@ -13,6 +13,7 @@ import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.coordination.SharedState;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -101,7 +102,19 @@ public final class ClusterServices {
         disruptionRecord = new DisruptionRecord(coordinationClient, config.keys(), CoreConfig.CALL_TIMEOUT);
         sharedState = new SharedState(
                 coordinationClient, config.keys(), CoreConfig.CALL_TIMEOUT, config.healthInterval(), time);
+        sharedState.addPollTask(this::trackMembershipChange);
         registry = new AgentRegistry(sharedState, config.keys(), CoreConfig.CALL_TIMEOUT, this::registration, time);
+    }
+
+    /**
+     * Refreshes the member list in every phase of a membership change. If the local member is being replaced, the
+     * agent must learn of the new member before the local member is removed, or it could not find the cluster again.
+     */
+    private void trackMembershipChange() {
+        if (sharedState.disruption().state() instanceof CachedDisruption.State.Present present
+                && present.stored().disruption().kind().changesMembership()) {
+            health.requestFullCheck();
+        }
     }
 
     UnitHistory unitHistory() {

@@ -25,6 +25,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -164,6 +165,7 @@ public final class HealthMonitor implements AutoCloseable {
     private volatile UnitListener unitListener = (state, onDemand) -> {};
     private volatile HealthObservation latest;
     private volatile HealthObservation latestFull;
+    private final AtomicBoolean fullCheckRequested = new AtomicBoolean();
 
     // Confined to the monitor thread.
     private @Nullable UnitStatus lastUnitStatus;
@@ -202,6 +204,12 @@ public final class HealthMonitor implements AutoCloseable {
     public void start(FollowUp... checkFollowUps) {
         followUps = List.of(checkFollowUps);
         loop.start();
+    }
+
+    /** Schedules a full check without waiting for it. Unlike a routine check, a full check reads the member list. */
+    public void requestFullCheck() {
+        fullCheckRequested.set(true);
+        loop.wake();
     }
 
     /** Returns the result of the last check, regardless of its age. */
@@ -365,7 +373,7 @@ public final class HealthMonitor implements AutoCloseable {
                 .state()
                 .flatMap(UnitState::invocationId)
                 .equals(latestFull.unit().flatMap(UnitState::invocationId));
-        boolean full = onDemand || newInvocation || isFullCheckDue();
+        boolean full = fullCheckRequested.getAndSet(false) || onDemand || newInvocation || isFullCheckDue();
         Optional<ClusterView> routineView = full ? Optional.empty() : probe.observeRoutine();
         ClusterView view =
                 routineView.isPresent() ? routineView.get() : forDecision ? probe.observe() : probe.observeForDisplay();
