@@ -1,20 +1,25 @@
 package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.SimulatedOperator.RepairFailedException;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
@@ -22,6 +27,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -64,6 +70,13 @@ class AdviceSimulationTest {
             Shell.Output output = shell.run(host, "etcd-agentctl " + command);
             assertEquals(expected, output.outcome(), output.summary());
             return output.steps();
+        }
+
+        private boolean suggestsStop(SimulatedHost host) {
+            return run(host, "diagnose", Outcome.SUCCEEDED).stream()
+                    .flatMap(step -> Stream.ofNullable(step.command()))
+                    .flatMap(line -> CommandParser.parse(line).stream())
+                    .anyMatch(part -> part.command() == Command.Systemctl.STOP_ETCD);
         }
 
         private void lose(SimulatedHost... hosts) {
@@ -467,6 +480,86 @@ class AdviceSimulationTest {
             cluster.lose(cluster.host2, cluster.host3);
             host.restoreDataImage(image);
             cluster.fixture.await("the host is up", host::isAgentResponsive);
+        });
+    }
+
+    @Test
+    void quorumIsLostDuringRollout_rebuiltClusterHasNoActiveRollout() {
+        assertRepaired(3, cluster -> {
+            Rollouts rollouts = cluster.host1.agent().orElseThrow().rollouts();
+            cluster.host1.send(
+                    "rollout",
+                    agent -> agent.rollouts().submit(RolloutRequest.of(RolloutKind.RESTART), "op", Optional.empty()));
+            cluster.fixture.await(
+                    "the rollout has started", () -> rollouts.active().isPresent());
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.repair();
+            cluster.fixture.settle();
+
+            assertEquals(Optional.empty(), rollouts.active());
+        });
+    }
+
+    @Test
+    void agentKeepsStartingMemberOfOldCluster_stopIsNotSuggested() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.repair();
+            cluster.inventory.setLost(cluster.host2, false);
+            cluster.host2.powerOn();
+            cluster.fixture.settle();
+            cluster.repair();
+            cluster.host1.restoreDiskImage(image);
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+            cluster.fixture.settle();
+            assertTrue(cluster.suggestsStop(cluster.host1));
+
+            cluster.run(cluster.host1, "start", Outcome.UNKNOWN);
+
+            assertFalse(cluster.suggestsStop(cluster.host1));
+        });
+    }
+
+    @Test
+    void memberIsRolledBackDuringDefragmentation_startIsNotSuggested() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            String id = cluster.fixture
+                    .submit(host, OperationRequest.of(OperationKind.DEFRAGMENT))
+                    .orElseThrow();
+            assertTrue(cluster.fixture.awaitDuringOperation(
+                    host, cluster.fixture.node(host)::isDefragmenting, "the defragmentation"));
+            host.restoreDataImage(image);
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+            cluster.fixture.settle();
+
+            List<NextStep> steps = cluster.run(host, "unlock " + id + " --reason test", Outcome.REFUSED);
+
+            assertEquals(List.of(NextStep.diagnose()), steps);
+        });
+    }
+
+    /** An agent that misses its replacement cannot find the cluster again, and may be used to rebuild it. */
+    @Test
+    void hostJoins_otherAgentsLearnOfItImmediately() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost spare = cluster.inventory.provision().orElseThrow();
+            cluster.fixture.settle();
+            cluster.fixture.submit(
+                    spare,
+                    OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint(cluster.host1.agentEndpoint().toString()));
+            assertTrue(cluster.fixture.awaitPhase(spare, Phase.BOOTSTRAP));
+            cluster.fixture.scheduler.sleep(Duration.ofSeconds(3), "await a health check");
+
+            for (SimulatedHost host : List.of(cluster.host1, cluster.host2, cluster.host3)) {
+                HealthReport cached = host.call(api -> api.health().health()).orElseThrow();
+                assertEquals(4, cached.members().size(), host.name());
+            }
         });
     }
 
