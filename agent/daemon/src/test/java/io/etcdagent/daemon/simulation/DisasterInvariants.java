@@ -265,7 +265,15 @@ final class DisasterInvariants {
             }
         }
         state.plannedStop = Optional.of(kind);
-        state.tampered = isStartHarmful(host) || !host.unit().settings().equals(node.settings());
+        state.tampered = wasTamperedAfterPreflight(state)
+                || isStartHarmful(host)
+                || !host.unit().settings().equals(node.settings());
+    }
+
+    private boolean wasTamperedAfterPreflight(HostState state) {
+        long preflightNanos =
+                (wasJustFrozen(state) ? state.frozenFromNanos : scheduler.nanos()) - PREFLIGHT_WINDOW.toNanos();
+        return state.tamperedAtNanos >= preflightNanos;
     }
 
     private boolean wasJustFrozen(HostState state) {
@@ -279,9 +287,7 @@ final class DisasterInvariants {
     private void checkStart(SimulatedHost host, HostState state) {
         note("the agent on " + host.name() + " starts etcd");
         state.agentStartCount = etcd.node(host.name()).startCount() + 1;
-        long preflightNanos =
-                (wasJustFrozen(state) ? state.frozenFromNanos : scheduler.nanos()) - PREFLIGHT_WINDOW.toNanos();
-        if (state.tamperedAtNanos >= preflightNanos) {
+        if (wasTamperedAfterPreflight(state)) {
             historyBroken |= isStartHarmful(host);
             return;
         }

@@ -51,6 +51,7 @@ final class DisasterSchedule {
             Fault.NOSPACE,
             Fault.POWER_CUT);
 
+    private static final String UPDATE_PEER_URL_COMMAND = "etcd-agentctl update-peer-url";
     private static final int MAX_EVENTS = 10;
     private static final int MAX_FILE_CHANGES = 100;
     private static final EtcdVersion INCOMPATIBLE_VERSION = new EtcdVersion(3, 7, 0);
@@ -306,7 +307,7 @@ final class DisasterSchedule {
                             .withInitialCluster(settings.initialCluster()
                                     .replace(settings.peerUrl().toString(), peerUrl)));
                 }
-                runAsync(host, "etcd-agentctl update-peer-url");
+                runAsync(host, UPDATE_PEER_URL_COMMAND);
             }
         }
     }
@@ -561,7 +562,13 @@ final class DisasterSchedule {
         SimulatedHost host = inventory.find(name).orElseThrow();
         if (!runningVersion(name).equals(version) && !isRolloutRunning(host)) {
             host.installVersion(version);
-            shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
+            Shell.Output output = shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
+            // A changed peer URL blocks the restart, although the cluster is healthy.
+            output.steps().stream()
+                    .map(NextStep::command)
+                    .filter(UPDATE_PEER_URL_COMMAND::equals)
+                    .findFirst()
+                    .ifPresent(command -> shell.run(host, command));
         }
     }
 
