@@ -121,7 +121,7 @@ require() {
         apt-get update -qq || log "apt-get update failed; using the existing package lists"
         missing=$(missing_packages "$@" | sort -u | tr '\n' ' ')
         # shellcheck disable=SC2086 # split into package names
-        DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >&2 ||
+        DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >/dev/null ||
             die "apt-get could not install: $missing"
         missing=$(missing_packages "$@" | sort -u | tr '\n' ' ')
     fi
