@@ -94,8 +94,9 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                         entry.label() + " is listed with the peer URLs " + entry.peerUrls()
                                 + ", but etcd is configured to advertise " + joinUrls() + ".",
                         new NextStep(
-                                "Correct ETCD_INITIAL_ADVERTISE_PEER_URLS, or update the member",
-                                "etcdctl member update " + entry.id().hex() + " --peer-urls=" + joinUrls()));
+                                        "Correct ETCD_INITIAL_ADVERTISE_PEER_URLS, or update the member",
+                                        "etcdctl member update " + entry.id().hex() + " --peer-urls=" + joinUrls())
+                                .on(NextStep.Scope.HEALTHY_HOST));
             }
         }
         if (lastKnownId.isPresent()) {

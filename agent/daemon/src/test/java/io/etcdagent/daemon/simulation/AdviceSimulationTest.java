@@ -382,6 +382,17 @@ class AdviceSimulationTest {
     }
 
     @Test
+    void peerUrlOfRebuiltMemberIsChanged_hostReturnsToOldCluster() {
+        assertRepaired(3, cluster -> {
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.changePeerUrl(cluster.host1);
+            cluster.repair();
+            cluster.restoreOldCluster();
+            cluster.discardRebuiltCluster();
+        });
+    }
+
+    @Test
     void peerUrlOfRebuiltMemberIsChanged() {
         assertRepaired(3, cluster -> {
             cluster.lose(cluster.host2, cluster.host3);
