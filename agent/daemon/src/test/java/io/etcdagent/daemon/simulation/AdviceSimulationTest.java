@@ -79,6 +79,18 @@ class AdviceSimulationTest {
                     .anyMatch(part -> part.command() == Command.Systemctl.STOP_ETCD);
         }
 
+        /** Starts a join on a new host, and returns that host once the join has reached the phase. */
+        private SimulatedHost joinUntil(Phase phase) {
+            SimulatedHost spare = inventory.provision().orElseThrow();
+            fixture.settle();
+            fixture.submit(
+                    spare,
+                    OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint(host1.agentEndpoint().toString()));
+            assertTrue(fixture.awaitPhase(spare, phase));
+            return spare;
+        }
+
         private void lose(SimulatedHost... hosts) {
             for (SimulatedHost host : hosts) {
                 inventory.setLost(host, true);
@@ -339,13 +351,7 @@ class AdviceSimulationTest {
     @CsvSource({"CATCH_UP, false", "CATCH_UP, true", "VERIFY, false", "VERIFY, true", "COMPARE, false"})
     void dataIsWipedDuringJoin(Phase phase, boolean isStartedAgain) {
         assertRepaired(3, cluster -> {
-            SimulatedHost spare = cluster.inventory.provision().orElseThrow();
-            cluster.fixture.settle();
-            cluster.fixture.submit(
-                    spare,
-                    OperationRequest.of(OperationKind.JOIN)
-                            .withEndpoint(cluster.host1.agentEndpoint().toString()));
-            assertTrue(cluster.fixture.awaitPhase(spare, phase));
+            SimulatedHost spare = cluster.joinUntil(phase);
             spare.unit().kill(Duration.ofHours(1));
             spare.wipeData();
             if (isStartedAgain) {
@@ -558,13 +564,7 @@ class AdviceSimulationTest {
     @Test
     void hostJoins_otherAgentsLearnOfItImmediately() {
         assertRepaired(3, cluster -> {
-            SimulatedHost spare = cluster.inventory.provision().orElseThrow();
-            cluster.fixture.settle();
-            cluster.fixture.submit(
-                    spare,
-                    OperationRequest.of(OperationKind.JOIN)
-                            .withEndpoint(cluster.host1.agentEndpoint().toString()));
-            assertTrue(cluster.fixture.awaitPhase(spare, Phase.BOOTSTRAP));
+            cluster.joinUntil(Phase.BOOTSTRAP);
             cluster.fixture.scheduler.sleep(Duration.ofSeconds(3), "await a health check");
 
             for (SimulatedHost host : List.of(cluster.host1, cluster.host2, cluster.host3)) {
