@@ -382,11 +382,12 @@ main() {
         --all) suite=all; shift ;;
     esac
     [ $# = 0 ] || { usage >&2; exit 2; }
-    require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck dpkg-deb
-    [ "$suite" != all ] || require python3-venv
-    ! can_create_hosts || require ip debootstrap systemd-nspawn rsync
-    [ "$suite" = short ] || require rpmbuild lintian rpmlint
+    # The README lists these tools. They are installed before the jobs start, because apt cannot run concurrently.
+    require mvn openssl curl ps flock setsid python3 unzip shellcheck dpkg-deb
+    ! can_create_hosts || require cc ip debootstrap systemd-nspawn rsync
+    [ "$suite" = short ] || require python3-venv rpmbuild lintian rpmlint
     install_native_jdk
+    [ "$(package_runtime)" = jvm ] || require cc strip
     [ "$suite" = short ] || [ "$(package_runtime)" = native ] || die "--all tests the native binary, which requires x86-64 and a JDK 25"
     print_runtime_notice
     rm -rf "$out"
