@@ -86,6 +86,14 @@ public final class RebuildGates {
                     .toList();
         }
 
+        private boolean isLocalVoterStarting() {
+            return local.aliveVoter()
+                    && observation
+                            .unit()
+                            .filter(unit -> unit.activeState() == UnitState.ActiveState.ACTIVATING)
+                            .isPresent();
+        }
+
         private int quorum() {
             return observation.cluster().members().map(MemberList::quorum).orElse((peers.size() + 1) / 2 + 1);
         }
@@ -212,7 +220,8 @@ public final class RebuildGates {
                     new NextStep("If it is the rebuilt cluster, join it", OtherClusterDetector.JOIN_COMMAND));
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
-        NextStep stop = NextStep.run("systemctl stop " + ShellWords.quote(unit)).optional();
+        String stopCommand = "systemctl stop " + ShellWords.quote(unit);
+        NextStep stop = NextStep.run(stopCommand).optional();
         if (!runningPeers.isEmpty()) {
             stop = stop.on(runningPeers.stream().map(Peer::host).toList());
         }
@@ -226,6 +235,11 @@ public final class RebuildGates {
         long runningVoters = runningPeers.stream().filter(Peer::voter).count()
                 + (context.local().aliveVoter() ? 1 : 0);
         if (runningVoters >= context.quorum()) {
+            // etcd reports readiness once it is part of a quorum, so a quorum that needs a starting member is not
+            // serving.
+            if (runningVoters == context.quorum() && context.isLocalVoterStarting()) {
+                stop = NextStep.run(stopCommand).onlyIf(Condition.QUORUM_LOST);
+            }
             return fail(
                     runningVoters + " voters are running, and the quorum is " + context.quorum()
                             + ". They may be serving clients even though reads by this agent fail.",

@@ -361,6 +361,41 @@ class AdviceSimulationTest {
         });
     }
 
+    @ParameterizedTest
+    @CsvSource({"RECOVER, CATCH_UP", "RECOVER, VERIFY", "JOIN, CATCH_UP", "JOIN, PROMOTE", "JOIN, COMPARE"})
+    void clusterIsRebuiltDuringReplacement(OperationKind kind, Phase phase) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host3;
+            if (kind == OperationKind.JOIN) {
+                host = cluster.joinUntil(phase);
+                cluster.lose(cluster.host3);
+            } else {
+                cluster.wipe(host);
+                cluster.fixture.submit(host, OperationRequest.of(kind));
+                assertTrue(cluster.fixture.awaitPhase(host, phase));
+            }
+            cluster.lose(cluster.host1);
+            cluster.host2.unit().stopManually();
+            cluster.fixture.settle();
+            cluster.run(cluster.host2, REBUILD + " --override latest-data", Outcome.SUCCEEDED);
+            cluster.assertFailsSoon(host);
+        });
+    }
+
+    @Test
+    void onlyVoterIsRolledBackToOldCluster() {
+        assertRepaired(3, cluster -> {
+            cluster.run(cluster.host1, "backup now", Outcome.SUCCEEDED);
+            SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
+            cluster.run(cluster.host2, "leave", Outcome.SUCCEEDED);
+            cluster.run(cluster.host3, "leave", Outcome.SUCCEEDED);
+            cluster.write(cluster.host1, LOST_WRITES);
+            cluster.fixture.settle();
+            cluster.host1.restoreDataImage(image);
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+        });
+    }
+
     /** etcd reuses the new member's ID, so only the diagnosis detects that the installed WAL has been replaced. */
     @Test
     void recoveredMemberRestartsWithoutData() {

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -65,7 +66,7 @@ import org.slf4j.LoggerFactory;
  *   <li>A failed attempt ends the operation unless the new member may be a voter. The learner and the disruption
  *       record are then removed, so that this host does not block the rest of the cluster.
  *   <li>If the new member loses its data, the operation ends even if that member is a voter. Otherwise the operation
- *       would block the member's recovery.
+ *       would block the member's recovery. It also ends if the cluster is rebuilt after the new data was installed.
  * </ul>
  */
 final class MemberReplacement {
@@ -103,6 +104,9 @@ final class MemberReplacement {
     private static final NextStep COMPARE_HASHES = new NextStep(
             "To compare the hashes (add --rev to use one revision for all members)",
             "etcdctl --command-timeout=10m endpoint hashkv --cluster");
+
+    private static final String SUPERSEDED =
+            "The cluster has lost its quorum, and another cluster is live on its hosts.";
 
     /** Thrown to end the current attempt. The operation is then undone if possible, and otherwise resumed later. */
     static final class RetryLaterException extends Exception {
@@ -252,6 +256,13 @@ final class MemberReplacement {
     /** Undoes a failed attempt if that is safe. Otherwise, the engine resumes the operation later. */
     OperationResult handleFailure(String cause) throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
+        if (isSuperseded(cluster)) {
+            // The disruption record stays in the old cluster, which has no quorum to remove it.
+            run.timerRenewal().disarm();
+            return run.fail(Notice.of(run.checkpoint().kind().displayName() + " failed.")
+                    .withDetail(SUPERSEDED)
+                    .withNext("If the cluster was rebuilt, join it", OtherClusterDetector.JOIN_COMMAND));
+        }
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return unfinishedResult(cause);
         }
@@ -621,7 +632,21 @@ final class MemberReplacement {
                 && report.findings().stream().anyMatch(finding -> finding.recovery() == RecoveryAdvice.RECOMMENDED);
     }
 
-    private void requireData(HealthObservation observation) throws RetryLaterException {
+    /** Returns whether the new member was installed for a cluster that has since been replaced. */
+    private boolean isSuperseded(ClusterView cluster) {
+        return !isBefore(Phase.START)
+                && OtherClusterDetector.findSuccessor(cluster).isPresent();
+    }
+
+    private void requireNotSuperseded(ClusterView cluster) throws RetryLaterException {
+        if (isSuperseded(cluster)) {
+            throw new RetryLaterException(SUPERSEDED);
+        }
+    }
+
+    /** Fails if the new member cannot become healthy, however long the operation waits. */
+    private void requireViable(HealthObservation observation) throws RetryLaterException {
+        requireNotSuperseded(observation.cluster());
         if (hasLostData(observation)) {
             throw dataLostException();
         }
@@ -633,9 +658,13 @@ final class MemberReplacement {
 
     /** Keeps etcd running until the new member is healthy. Returns the gates that still fail at the deadline. */
     private List<GateView> awaitHealthy(MemberStart memberStart) throws RetryLaterException, InterruptedException {
-        List<GateView> failedGates = memberStart.startAndAwaitHealthy(newDeadline(), this::hasLostData);
+        List<GateView> failedGates = memberStart.startAndAwaitHealthy(
+                newDeadline(), observation -> isSuperseded(observation.cluster()) || hasLostData(observation));
         if (newDataLost) {
             throw dataLostException();
+        }
+        if (!failedGates.isEmpty()) {
+            requireNotSuperseded(observer.observeCluster());
         }
         return failedGates;
     }
@@ -650,7 +679,7 @@ final class MemberReplacement {
         while (true) {
             run.sleep(POLL_INTERVAL);
             HealthObservation observation = observer.observe();
-            requireData(observation);
+            requireViable(observation);
             ClusterView cluster = observation.cluster();
             CatchUp.Progress progress = catchUp.update(cluster, memberData.sizeBytes());
             if (!progress.done()) {
@@ -794,7 +823,7 @@ final class MemberReplacement {
             if (!(result instanceof ComparisonResult.Inconclusive inconclusive) || deadline.isExpired()) {
                 return result;
             }
-            requireData(observer.observe());
+            requireViable(observer.observe());
             run.reportProgress("retrying: " + inconclusive.reason());
             Deadline nextAttempt = run.time().after(Duration.ofNanos(run.time().nanos() - startNanos));
             do {
@@ -870,8 +899,9 @@ final class MemberReplacement {
                 .orElseThrow(() -> new RetryLaterException("Cannot read the member list without a quorum."));
     }
 
-    private Optional<ReplacementContext> observeContext() {
+    private Optional<ReplacementContext> observeContext() throws RetryLaterException {
         ClusterView cluster = observer.observeCluster();
+        requireNotSuperseded(cluster);
         Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
         return configuredMember.isPresent() && cluster.members().isPresent() && !cluster.isListStale()
                 ? Optional.of(new ReplacementContext(configuredMember.get(), cluster))
