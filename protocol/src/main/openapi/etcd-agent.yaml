@@ -1465,7 +1465,7 @@ components:
         overrides:
           type: array
           description: The soft gates to override. Requires a reason.
-          items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, stable-quorum, settled] }
+          items: { type: string, examples: [no-alarm] }
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
         cluster: { type: string, maxLength: 500, description: "Required for rebuild. The value reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default. For join, the targetCluster of a dry run: the join is refused if the endpoint belongs to another cluster." }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
