@@ -342,6 +342,8 @@ image_is_current() {
 # build ARGUMENT…: runs Maven with these arguments, skipping the tests.
 build() {
     log "Building etcd-agent, which takes a few minutes"
-    (cd "$root" && mvn -B -q -T 2 -Dstyle.color=never -DskipTests -Dspotless.check.skip "$@") >&2 || die "the build failed"
+    # Without jansi.noreset, Maven 3.8 prints escape sequences even in batch mode.
+    (cd "$root" && MAVEN_OPTS="${MAVEN_OPTS:-} -Djansi.noreset=true" mvn -B -q -T 2 -Dstyle.color=never -DskipTests -Dspotless.check.skip "$@") >&2 ||
+        die "the build failed"
     touch "$root/packaging/target/built"
 }
