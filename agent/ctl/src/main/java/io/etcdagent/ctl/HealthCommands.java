@@ -95,7 +95,7 @@ final class HealthCommands {
                 "A member is reported as rolled-back if its data has reverted to an earlier state, for example after a disk"
                         + " image was restored. It may have lost acknowledged writes. Until it is replaced, no other"
                         + " member can be restarted. To replace it, run 'diagnose' and then 'recover'"
-                        + " on its host. If the restore was intended, use 'accept-rollback'."
+                        + " on its host. If it is running and you want to keep its data, use 'accept-rollback'."
             },
             footer = {"  etcd-agentctl members", "  etcd-agentctl members -o json | jq -r '.members[].id'"})
     static final class MembersCommand implements Subcommand {

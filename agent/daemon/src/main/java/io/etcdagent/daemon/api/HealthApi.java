@@ -169,7 +169,12 @@ public final class HealthApi implements AgentApi.Health {
     private List<NextStep> nextSteps(
             HealthReport report, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<NextStep> steps = new ArrayList<>();
-        if (disruption != null) {
+        // If etcd has failed during its maintenance, another start may not help. The diagnosis suggests one if it does.
+        boolean failedDuringMaintenance = disruption != null
+                && disruption.kind().isMaintenanceStop()
+                && disruption.memberId().equals(report.node().memberId())
+                && report.node().unit().hasFailed();
+        if (disruption != null && !failedDuringMaintenance) {
             steps.addAll(disruption.releaseSteps());
         }
         steps.addAll(report.next());
@@ -178,6 +183,7 @@ public final class HealthApi implements AgentApi.Health {
                 && PhaseRules.needsExplicitStart(disruption.kind(), disruption.phase())
                 && disruption.memberId().equals(report.node().memberId())
                 && report.node().unit().isDown()
+                && !failedDuringMaintenance
                 && report.cluster().verdict() != Verdict.UNAVAILABLE) {
             // A member that was stopped for maintenance needs no diagnosis, but a cluster without a quorum does.
             steps.remove(HealthReporter.diagnoseStep(report.node()));

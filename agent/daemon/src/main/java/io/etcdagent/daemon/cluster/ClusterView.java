@@ -411,6 +411,11 @@ public record ClusterView(
         return unavailableReason(member).isEmpty();
     }
 
+    /** Returns whether the member is down although the cluster has a quorum. Accepting its rollback would not help. */
+    public boolean isDownWithQuorum(Member member) {
+        return status(member.id()).isEmpty() && !servingVoters().isEmpty();
+    }
+
     /**
      * Returns why the member is unhealthy, as a sentence that names the member and has no final period. All members are
      * unhealthy if the cluster has lost acknowledged writes, because stopping any member could remove the last copy of

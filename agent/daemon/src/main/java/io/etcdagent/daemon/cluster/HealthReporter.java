@@ -89,7 +89,11 @@ public final class HealthReporter {
         if (view.dataLoss().cluster().isPresent()) {
             steps.add(RollbackDetector.acceptStep("To continue without the lost writes"));
         }
-        if (nodeHealth.verdict() != Verdict.HEALTHY) {
+        // The steps for a rolled-back member include its diagnosis.
+        boolean rolledBack = view.localMember()
+                .filter(member -> view.rolledBackMembers().containsKey(member.id()))
+                .isPresent();
+        if (nodeHealth.verdict() != Verdict.HEALTHY && !rolledBack) {
             steps.add(diagnoseStep(nodeHealth));
         }
         if (view.localId().isEmpty() && view.members().isEmpty()) {
@@ -111,7 +115,7 @@ public final class HealthReporter {
     private static List<NextStep> memberSteps(ClusterView view, Member member) {
         List<NextStep> steps = new ArrayList<>();
         if (view.rolledBackMembers().containsKey(member.id())) {
-            steps.addAll(MemberAdvice.rollbackSteps(member));
+            steps.addAll(MemberAdvice.rollbackSteps(view, member));
         }
         if (member.learner()) {
             steps.addAll(MemberAdvice.joiningSteps(view, member));

@@ -114,12 +114,16 @@ public final class MemberAdvice {
     }
 
     /** Returns the steps that resolve the rollback of a member. */
-    public static List<NextStep> rollbackSteps(Member member) {
-        return List.of(
-                NextStep.diagnose()
-                        .withPurpose("To see how to replace the rolled-back member")
-                        .on(member.hostName()),
-                RollbackDetector.acceptStep("If the restore was intended").on(member.hostName()));
+    public static List<NextStep> rollbackSteps(ClusterView view, Member member) {
+        NextStep replace = NextStep.diagnose()
+                .withPurpose("To see how to replace the rolled-back member")
+                .on(member.hostName());
+        return view.isDownWithQuorum(member)
+                ? List.of(replace)
+                : List.of(
+                        replace,
+                        RollbackDetector.acceptStep("If the restore was intended")
+                                .on(member.hostName()));
     }
 
     /** Returns the step that adds the local host to the cluster of the given voters. The list may be empty. */

@@ -196,7 +196,12 @@ final class FailureCatalog {
                             "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
                     .manualStep("If the host or its disk was restored, do not restore another member in the same way.")
                     // An acceptance covers only the listed members.
-                    .nextStep(evidence -> evidence.inMemberList().isUnmet() ? List.of() : List.of(ACCEPT_RESTORE))
+                    .nextStep(evidence -> evidence.inMemberList().isUnmet()
+                                    || evidence.localMember()
+                                            .filter(evidence.cluster()::isDownWithQuorum)
+                                            .isPresent()
+                            ? List.of()
+                            : List.of(ACCEPT_RESTORE))
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")

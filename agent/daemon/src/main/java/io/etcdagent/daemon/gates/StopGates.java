@@ -271,6 +271,7 @@ public final class StopGates {
         }
         List<Member> rolledBackVoters = others.voters().stream()
                 .filter(member -> others.cluster().rolledBackMembers().containsKey(member.id()))
+                .filter(member -> !others.cluster().isDownWithQuorum(member))
                 .toList();
         if (rolledBackVoters.isEmpty()) {
             return fail(others.describeUnhealthyVoters(), others.repairUnhealthyVoters());

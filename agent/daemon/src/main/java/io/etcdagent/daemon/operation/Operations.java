@@ -553,8 +553,12 @@ public final class Operations implements AutoCloseable {
                 // recommends is accepted.
                 processPendingWork();
             } else if (result.unfinished()) {
-                setPendingWork(new PendingWork.Cleanup(
-                        result.notice().asCauseOf("Operation " + operation.run.id() + " is not finished.")));
+                Notice notice = result.notice().asCauseOf("Operation " + operation.run.id() + " is not finished.");
+                // A member that has failed its start gates can be recovered before the first pass of crash recovery.
+                boolean unhealthy = !request.kind().changesMembership()
+                        && operation.run.checkpoint().phase() == Phase.VERIFY
+                        && !result.gates().isEmpty();
+                setPendingWork(unhealthy ? new PendingWork.MemberUnhealthy(notice) : new PendingWork.Cleanup(notice));
             } else if (result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) {
                 processPendingWork();
             }

@@ -1,11 +1,13 @@
 package io.etcdagent.daemon.simulation;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.http.ApiException;
+import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
@@ -149,6 +151,20 @@ class AdviceSimulationTest {
             fixture.settle();
         }
 
+        /** Stops host1 for maintenance, starts it manually with older data, and returns it. */
+        private SimulatedHost rollBackDuringMaintenance() {
+            SimulatedHost.DiskImage image = host1.saveDiskImage();
+            write(host2, LOST_WRITES);
+            fixture.settle();
+            fixture.settle();
+            run(host1, "stop", Outcome.SUCCEEDED);
+            host1.restoreDataImage(image);
+            fixture.await("the host is up", host1::isAgentResponsive);
+            host1.unit().startManually();
+            fixture.settle();
+            return host1;
+        }
+
         private void wipe(SimulatedHost host) {
             host.unit().stopManually();
             fixture.scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
@@ -261,6 +277,38 @@ class AdviceSimulationTest {
             cluster.run(cluster.host1, "stop", Outcome.SUCCEEDED);
             cluster.host1.restoreDiskImage(image);
             cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+        });
+    }
+
+    @Test
+    void minorityIsRolledBackDuringMaintenance_onlyRecoveryIsSuggested() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.rollBackDuringMaintenance();
+
+            HealthReport report = cluster.shell.health(host).orElseThrow();
+
+            assertEquals(List.of(NextStep.diagnose().command()), commandsOf(report.next()), report::toString);
+            assertEquals(
+                    List.of("etcd-agentctl recover"), commandsOf(cluster.run(host, "diagnose", Outcome.SUCCEEDED)));
+        });
+    }
+
+    private static List<String> commandsOf(List<NextStep> steps) {
+        return steps.stream().flatMap(step -> Stream.ofNullable(step.command())).toList();
+    }
+
+    @Test
+    void startOfRolledBackMemberFails_recoveryIsAcceptedImmediately() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.rollBackDuringMaintenance();
+            cluster.fixture.submit(host, OperationRequest.of(OperationKind.START));
+            Operations operations = host.agent().orElseThrow().operations();
+            cluster.fixture.await(
+                    "the start has begun", () -> operations.current().isPresent());
+            cluster.fixture.await(
+                    "the start has given up", () -> operations.current().isEmpty());
+
+            assertDoesNotThrow(() -> operations.checkAdmissible(OperationRequest.of(OperationKind.RECOVER)));
         });
     }
 
