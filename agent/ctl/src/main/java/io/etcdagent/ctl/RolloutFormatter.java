@@ -142,7 +142,7 @@ final class RolloutFormatter {
         RolloutKind kind = rollout.kind();
         boolean running = member.state() == RolloutMemberState.RUNNING;
         String action = switch (member.state()) {
-            case RUNNING -> kind.presentParticiple();
+            case RUNNING -> kind.presentParticiple() + (rollout.ifRequired() ? " if required" : "");
             case SUCCEEDED -> kind.pastParticiple();
             case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };

@@ -45,7 +45,7 @@ public record MemberFiles(Path wal, Path snap) {
             throw new NoSuchFileException(
                     directory.toString(),
                     null,
-                    "no WAL found (member/wal or *.wal); if etcd uses --wal-dir, pass the same option");
+                    "no WAL found (member/wal or *.wal); pass etcd's exact data directory, and its --wal-dir if it has one");
         }
         return new MemberFiles(directory, directory.toAbsolutePath().normalize().resolveSibling("snap"));
     }

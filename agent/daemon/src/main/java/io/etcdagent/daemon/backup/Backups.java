@@ -46,6 +46,7 @@ import java.nio.file.Path;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -785,8 +786,9 @@ public final class Backups implements AutoCloseable {
             boolean overdue = status.age().toSeconds() > maxAgeSeconds;
             String latest = cachedBackup
                     .latest()
-                    .map(backup -> "The latest backup of the cluster started at " + backup.startedAt() + " on "
-                            + backup.host() + ".")
+                    .map(backup -> "The latest backup of the cluster started at "
+                            + Instant.parse(backup.startedAt()).truncatedTo(ChronoUnit.SECONDS) + " on " + backup.host()
+                            + ".")
                     .orElse("The cluster has no recorded backup.");
             boolean degraded = overdue || status.failing();
             return new CheckView(

@@ -133,7 +133,7 @@ public final class PreflightMonitor implements AutoCloseable {
                 blockers.isEmpty() ? CheckState.OK : state,
                 report.summary(blockers),
                 (double) blockers.size(),
-                0.0,
+                null,
                 "count",
                 "etcd reloads its settings, binary and data at every start, including after a crash or a reboot.",
                 blockers.isEmpty() ? null : PreflightReport.remedies(blockers));

@@ -515,7 +515,7 @@ final class NospaceOperation extends Operation {
                         + FileSize.format(sizeAfter) + " in total.")
                 .withDetail("The history was compacted up to revision " + compactRevision + ".")
                 .withDetail(
-                        "To prevent a recurrence, identify the clients with the most writes and check --auto-compaction-retention.");
+                        "To prevent a recurrence, check --auto-compaction-retention. If the files are still close to the quota, delete keys or raise the quota.");
         return run.finish(
                 "all test writes succeeded",
                 () -> {},
