@@ -789,7 +789,10 @@ public final class Backups implements AutoCloseable {
                     .map(backup -> "The latest backup of the cluster started at "
                             + Instant.parse(backup.startedAt()).truncatedTo(ChronoUnit.SECONDS) + " on " + backup.host()
                             + ".")
-                    .orElse("The cluster has no recorded backup.");
+                    .orElse(
+                            cachedBackup.modRevision() < 0
+                                    ? "The record of the latest backup has not been read yet."
+                                    : "The cluster has no recorded backup.");
             boolean degraded = overdue || status.failing();
             return new CheckView(
                     "backup-age",

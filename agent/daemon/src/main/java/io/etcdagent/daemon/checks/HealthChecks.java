@@ -436,7 +436,8 @@ public record HealthChecks(
     private ProcessStats process() throws NoResultException {
         return requireMeasurement()
                 .process()
-                .orElseThrow(() -> new NoResultException("etcd is not running or runs as a different user"));
+                .orElseThrow(
+                        () -> new NoResultException("the last measurement found no etcd process of the agent's user"));
     }
 
     /** Returns the scrapes within the window, oldest first. Throws if there are fewer than two. */

@@ -23,7 +23,6 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.ShellWords;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -229,8 +228,7 @@ public final class Guard {
     }
 
     private Notice describeBlockedJob(Job job, String outcome, String reason) {
-        String bypass = "systemctl " + (job == Job.RESTART ? "restart" : "stop") + " --job-mode=ignore-dependencies "
-                + ShellWords.quote(localEtcd.unit().name());
+        String bypass = localEtcd.unit().manualCommands().bypassingGuard(job == Job.RESTART ? "restart" : "stop");
         return Notice.of("The " + describe(job) + " " + outcome)
                 .withDetail(reason)
                 .withNext("To see how to resolve this", "etcd-agentctl gates")

@@ -25,4 +25,9 @@ public record ManualCommands(String unit, String status, String log, String sett
                 "systemctl start " + argument,
                 "systemctl stop " + argument);
     }
+
+    /** Returns the systemctl command that stops or restarts etcd without waiting for the guard. */
+    public String bypassingGuard(String verb) {
+        return "systemctl " + verb + " --job-mode=ignore-dependencies " + ShellWords.quote(unit);
+    }
 }

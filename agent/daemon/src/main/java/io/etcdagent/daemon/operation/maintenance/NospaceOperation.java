@@ -32,7 +32,6 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.ShellWords;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -424,7 +423,7 @@ final class NospaceOperation extends Operation {
 
     /**
      * Adds the steps to raise the quota manually. Agents cannot restart members during the alarm, because the restart
-     * lock needs a new lease.
+     * lock needs a new lease. For the same reason, the guard would block a plain restart.
      */
     private Notice withQuotaSteps(Notice notice, long dbSize) {
         long suggestedQuota = 2 * Math.max(dbSize, quota.orElse(0));
@@ -432,9 +431,7 @@ final class NospaceOperation extends Operation {
                         + " (quota-backend-bytes) in etcd's settings on every host.")
                 .withNext(
                         "After raising the quota, run on one host at a time",
-                        "systemctl restart "
-                                + ShellWords.quote(
-                                        localEtcd.unit().manualCommands().unit()))
+                        localEtcd.unit().manualCommands().bypassingGuard("restart"))
                 .withNext("After each restart, wait until all members are healthy", "etcd-agentctl members")
                 .withNext(RETRY);
     }
@@ -483,8 +480,10 @@ final class NospaceOperation extends Operation {
                                     + " after defragmentation.",
                             defragmentedCount)
                     .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
-                    .withNext("To list keys", "etcdctl get --prefix --keys-only --limit 1000 PREFIX")
-                    .withNext("To delete them", "etcdctl del --prefix PREFIX");
+                    .withNext("To see what uses the space", "etcd-agentctl prefixes")
+                    .withNext(
+                            "To delete keys, with the ETCDCTL_* variables set for this cluster",
+                            "etcdctl del --prefix PREFIX");
             throw OperationAbortedException.incomplete(withQuotaSteps(notice, sizeAfter), List.of());
         }
     }
