@@ -106,6 +106,8 @@ final class FailureGoldenIT {
             Node survivor = cluster.node(1);
             cluster.beginTranscript("no-quorum");
             survivor.etcdctl().run("put", "/app/config", "v1");
+            // The health report has an additional reason if the cached record is too old.
+            cluster.awaitRecordRead(survivor);
             cluster.node(2).agent().destroyEtcd();
             cluster.node(3).agent().destroyEtcd();
             cluster.awaitQuorumLost(survivor);

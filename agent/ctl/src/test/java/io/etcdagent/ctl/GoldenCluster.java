@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -143,6 +144,15 @@ final class GoldenCluster implements AutoCloseable {
                 TIMEOUT,
                 () -> node.agent().client().members().stale());
         Await.until("there is no leader", TIMEOUT, () -> node.agent().metric("etcd_server_has_leader") == 0);
+    }
+
+    /** Waits for the agent's next successful read of the disruption record, which resets the age of its cached copy. */
+    void awaitRecordRead(Node node) {
+        AtomicReference<Double> previousAge = new AtomicReference<>(0.0);
+        Await.until("the disruption record is read", TIMEOUT, () -> {
+            double age = node.agent().metrics().value("etcd_agent_disruption_read_age_seconds");
+            return age < previousAge.getAndSet(age);
+        });
     }
 
     /** Waits until the cluster is healthy and unlocked, and all agents see node 1 as the leader. */
