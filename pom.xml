@@ -248,6 +248,10 @@
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <runOrder>alphabetical</runOrder>
             <argLine>${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
+            <!-- The JVM encodes file names according to the locale, and some tests use names that are not ASCII. -->
+            <environmentVariables>
+              <LC_ALL>C.UTF-8</LC_ALL>
+            </environmentVariables>
           </configuration>
         </plugin>
         <plugin>
@@ -260,6 +264,9 @@
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <runOrder>alphabetical</runOrder>
             <argLine>${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
+            <environmentVariables>
+              <LC_ALL>C.UTF-8</LC_ALL>
+            </environmentVariables>
           </configuration>
         </plugin>
         <plugin>
