@@ -165,7 +165,7 @@ public record HealthReport(
 
         /** Returns whether etcd has failed, even if systemd is about to restart it. */
         public boolean hasFailed() {
-            return activeState.equals("failed") || subState.equals("auto-restart");
+            return activeState.equals("failed") || subState.startsWith("auto-restart");
         }
     }
 

@@ -88,10 +88,7 @@ public final class RebuildGates {
 
         private boolean isLocalVoterStarting() {
             return local.aliveVoter()
-                    && observation
-                            .unit()
-                            .filter(unit -> unit.activeState() == UnitState.ActiveState.ACTIVATING)
-                            .isPresent();
+                    && observation.unit().filter(UnitState::isAwaitingReadiness).isPresent();
         }
 
         private int quorum() {

@@ -64,6 +64,11 @@ public record UnitState(
         return activeState == ActiveState.ACTIVATING && subState.startsWith("auto-restart");
     }
 
+    /** Returns whether etcd is running but has not reported readiness yet. This excludes ExecStartPost=. */
+    public boolean isAwaitingReadiness() {
+        return activeState == ActiveState.ACTIVATING && subState.equals("start");
+    }
+
     /** Returns whether etcd has failed and systemd is restarting it, or is about to. */
     public boolean isInRestartLoop() {
         return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && restarts > 0);

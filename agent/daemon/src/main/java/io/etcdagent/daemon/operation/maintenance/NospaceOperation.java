@@ -429,10 +429,10 @@ final class NospaceOperation extends Operation {
         long suggestedQuota = 2 * Math.max(dbSize, quota.orElse(0));
         return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggestedQuota
                         + " (quota-backend-bytes) in etcd's settings on every host.")
+                .withNext("Before each restart, check that all members are healthy", "etcd-agentctl members")
                 .withNext(
                         "After raising the quota, run on one host at a time",
                         localEtcd.unit().manualCommands().bypassingGuard("restart"))
-                .withNext("After each restart, wait until all members are healthy", "etcd-agentctl members")
                 .withNext(RETRY);
     }
 
@@ -480,6 +480,7 @@ final class NospaceOperation extends Operation {
                                     + " after defragmentation.",
                             defragmentedCount)
                     .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
+                    .withDetail("Do not delete the agents' own keys.")
                     .withNext("To see what uses the space", "etcd-agentctl prefixes")
                     .withNext(
                             "To delete keys, with the ETCDCTL_* variables set for this cluster",
