@@ -101,7 +101,17 @@ job_packages() {
     bash "$out/packages/packaging/package.sh" --uncompressed "${packages[@]}"
 }
 
-job_lint() { (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/p*) && maven spotless:check; }
+job_lint() {
+    (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/p*) &&
+        check_unique_functions && maven spotless:check
+}
+
+# The host tests source all suites into one shell, where a later function silently replaces one of the same name.
+check_unique_functions() {
+    local duplicates
+    duplicates=$(grep -ohE '^[a-z0-9_]+\(\)' "$tree"/packaging/setup.sh "$tree"/packaging/tests/hosts/*.sh | grep -vxE '(main|usage)\(\)' | sort | uniq -d)
+    [ -z "$duplicates" ] || die "defined more than once in the host tests: ${duplicates//$'\n'/ }"
+}
 
 # Only errors fail this job. The compression tags are suppressed, because test packages are built uncompressed.
 job_package-lint() {

@@ -38,7 +38,7 @@ scenario_runbook_database_full() {
     assert for_each_host append_setting ETCD_QUOTA_BACKEND_BYTES=$((16 << 20)) && assert exits_with 0 ctl host1 rolling-restart -y --settle 0 &&
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
     expected_down=("${cluster_hosts[@]}")
-    assert await 300 fill_database && assert run_runbook 'Database full' && assert await_idle_cluster &&
+    assert await 300 exceed_quota && assert run_runbook 'Database full' && assert await_idle_cluster &&
         assert run_runbook 'Before the database is full'
 }
 
@@ -182,7 +182,7 @@ write_sample_keys() {
 }
 
 # Adds a large revision of one key, and succeeds if the NOSPACE alarm is active.
-fill_database() {
+exceed_quota() {
     ! printf '%1000000s' x | etcdctl_with_long_timeout host1 put /filler/large >/dev/null 2>&1 &&
         [[ $(etcdctl_with_long_timeout host1 alarm list) = *NOSPACE* ]]
 }
