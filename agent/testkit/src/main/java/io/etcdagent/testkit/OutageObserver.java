@@ -76,6 +76,11 @@ public final class OutageObserver implements AutoCloseable {
                 .toList());
     }
 
+    /** Returns the current time on the clock that the start and end of each outage refer to. */
+    public Duration elapsed() {
+        return Tick.now(startNanos).elapsed();
+    }
+
     /** Returns all outages so far, sorted by start time. */
     public synchronized List<Outage> outages() {
         poll();

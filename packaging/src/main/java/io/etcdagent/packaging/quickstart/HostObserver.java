@@ -58,11 +58,10 @@ final class HostObserver {
                 Stream.of(args).skip(2).map(HostObserver::clientUrl).toList();
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         List<Host> hosts = readHosts(membersFile);
-        long startNanos = System.nanoTime();
         OutageObserver observer = OutageObserver.forHosts(hosts);
+        Duration reportStart = observer.elapsed();
         String request = null;
         while (true) {
-            Duration reportStart = Duration.ofNanos(System.nanoTime() - startNanos);
             SslContext tls = createTlsContext(certificates);
             try (Workload workload = Workload.start(clientUrls(hosts), WRITERS, Optional.of(tls), WRITE_INTERVAL);
                     ClusterIdObserver clusterIds = new ClusterIdObserver(watchedEndpoints, tls)) {
@@ -85,9 +84,10 @@ final class HostObserver {
                 if (!currentHosts.equals(hosts)) {
                     hosts = currentHosts;
                     observer.close();
-                    startNanos = System.nanoTime();
                     observer = OutageObserver.forHosts(hosts);
                 }
+                // The test continues when it reads the next line, so the next period must have started by then.
+                reportStart = observer.elapsed();
                 System.out.println("reported " + request);
             }
         }
