@@ -134,9 +134,11 @@ final class RecoverMultipleFailuresIT {
                     () -> Files.exists(strayAgent.dataDirectory().resolve("member/wal")));
             strayAgent.destroyEtcd();
 
-            assertEquals(
-                    "stray-member",
-                    strayAgent.client().diagnosis().findings().get(0).id());
+            Await.until(
+                    "the agent diagnoses a stray member",
+                    TIMEOUT,
+                    () -> strayAgent.client().diagnosis().findings().get(0).id(),
+                    "stray-member"::equals);
             assertTrue(
                     awaitRefusal(strayAgent, RECOVER).stream().anyMatch(gate -> gate.is(GateId.DATA_UNUSABLE)),
                     "discarding its writes must require an override");
