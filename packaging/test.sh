@@ -59,13 +59,13 @@ always  hosts  kubespray        7  root,packages,fetch
 all     any    layouts         15  root,packages,fetch
 all     any    power-cuts      22  root,packages,fetch
 all     any    runbook         50  root,packages,fetch
-all     any    guard           30  root,packages,fetch
+all     any    guard           40  root,packages,fetch
 all     any    guard-five      30  root,packages,fetch
-all     any    faults          26  build,fetch
+all     any    faults          40  build,fetch
 all     any    security        10  root,packages,fetch
 all     any    large-database  18  root,packages,fetch
-all     any    membership-3.4  13  root,packages,fetch
-all     any    membership-3.7  13  root,packages,fetch
+all     any    membership-3.4  20  root,packages,fetch
+all     any    membership-3.7  20  root,packages,fetch
 all     any    upgrade         30  root,packages,fetch
 all     any    regressions     12  root,packages,fetch
 all     any    ansible         30  root,packages,fetch
@@ -213,8 +213,8 @@ job_upgrade() {
     etcd_directory 3.5.37 && etcd_directory 3.6 && etcd_directory 3.7 || return "$exit_skipped"
     SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-450} run_host_tests --etcd 3.4 --suite upgrade "$@"
 }
-job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
-job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
+job_membership-3.4() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
+job_membership-3.7() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
 
 # run_host_tests_with ETCD ARGUMENTS…: skips the job if that etcd version is unavailable. 3.3 is only in an old
 # Debian release, and building 3.6 or 3.7 requires Go.

@@ -21,11 +21,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /**
  * Simulates three agents that restart, stop and start their members, individually or in a rollout. A seed determines
@@ -384,6 +386,7 @@ class AgentSimulationTest {
     }
 
     @Test
+    @Timeout(value = 20, unit = TimeUnit.MINUTES)
     void randomFaults_preserveInvariantsAndConverge() {
         Scheduler.runMany(Scheduler.longRuns(300), AgentSimulationTest::randomFaultsScenario);
     }
