@@ -76,6 +76,7 @@ all     any    etcd-3.7        11  root,packages,fetch
 short   hosts  quickstart       4  build,fetch
 all     any    all-quickstart  12  build,fetch
 always  hosts  lint             5  -
+all     last   double-failures 15  build,fetch
 all     last   guard-delays     8  root,packages,fetch
 all     last   jvm             20  root,packages,fetch
 all     last   package-hosts   20  root,packages,fetch
@@ -138,7 +139,10 @@ job_fetch() {
 
 job_tests() { run_tests 3.5 "$@"; }
 # Also checks that the simulation detects each safety mutation.
-job_all-tests() { PATH=$PATH:$(generator_directory) run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all -Dsimulation.long=true '-Dfailsafe.excludes=**/*$*,**/FaultMatrixIT.java' "$@"; }
+job_all-tests() { PATH=$PATH:$(generator_directory) run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all -Dsimulation.long=true '-Dfailsafe.excludes=**/*$*,**/FaultMatrixIT.java,**/RecoverMultipleFailuresIT.java' "$@"; }
+
+# Runs last, because five members and their agents that start on a busy machine miss heartbeats and count as flapping.
+job_double-failures() { run_tests 3.5 -DexcludedGroups=none -Dtest=RecoverMultipleFailuresIT -pl agent/daemon -am; }
 
 job_faults() {
     tree=$out/packages
