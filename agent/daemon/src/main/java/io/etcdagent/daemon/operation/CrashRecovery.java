@@ -40,7 +40,8 @@ import org.slf4j.LoggerFactory;
  *   <li>A replacement was not committed: it is cleaned up.
  *   <li>A hook is still running: etcd is started after the hook exits.
  *   <li>The agent may have stopped etcd: etcd is started now or, if that is unsafe, kept stopped until an operator
- *       starts it. All remaining cases need the disruption record, and therefore a quorum.
+ *       starts it. Once etcd has been running, it is started again only if it fails, so that an operator can stop it.
+ *       All remaining cases need the disruption record, and therefore a quorum.
  *   <li>The guard has allowed a systemd job to stop etcd: etcd is never started, and the record is removed once systemd
  *       has no job for the unit and the member passes the start gates.
  *   <li>The checkpoint shows an explicit stop: the member stays down, unless the stop never took effect. The same
@@ -59,8 +60,11 @@ final class CrashRecovery {
 
     private static final Logger log = LoggerFactory.getLogger(CrashRecovery.class);
 
-    /** How long one pass waits for the start gates, not counting the settle time. */
-    private static final Duration PASS_TIMEOUT = Duration.ofSeconds(10);
+    /** How long one pass waits for the start gates, not counting the settle time. Ends between two start attempts. */
+    private static final Duration PASS_TIMEOUT = MemberStart.START_RETRY_DELAY.plusSeconds(3);
+
+    /** The pause after a pass in which etcd kept exiting. A recovery is refused while a start is in progress. */
+    private static final Duration START_BACKOFF = Duration.ofSeconds(30);
 
     /** How long a hook's state may be unreadable before etcd is started, even if the hook is still running. */
     private static final Duration HOOK_STATE_TIMEOUT = Duration.ofSeconds(30);
@@ -90,6 +94,8 @@ final class CrashRecovery {
         }
     }
 
+    private record Backoff(@Nullable OperationCheckpoint checkpoint, Deadline deadline, PendingWork pending) {}
+
     private final EtcdUnit unit;
     private final DisruptionRecord disruptionRecord;
     private final OperationStore store;
@@ -107,6 +113,13 @@ final class CrashRecovery {
     private @Nullable Deadline hookDeadline;
 
     private @Nullable Deadline hookStateDeadline;
+    private @Nullable Backoff backoff;
+
+    /**
+     * The operation for which this process has started etcd and has seen a new invocation running. Cleared when etcd
+     * fails or is started again, because {@code reset-failed} and a failed start job also leave the unit inactive.
+     */
+    private @Nullable String startedOperationId;
 
     CrashRecovery(
             EtcdUnit unit,
@@ -154,6 +167,12 @@ final class CrashRecovery {
             return cleanUpReplacement(latest);
         }
         OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;
+        if (backoff != null
+                && Objects.equals(backoff.checkpoint(), latest)
+                && !backoff.deadline().isExpired()
+                && hasUnitFailed()) {
+            return backoff.pending();
+        }
         if (running != null && isHookRunning(running)) {
             return new PendingWork.Cleanup("Hook '" + running.hook() + "' of operation " + running.operationId()
                     + " is still running. etcd will be started when the hook exits.");
@@ -180,7 +199,13 @@ final class CrashRecovery {
             return pendingWorkWithoutRecord(node, running, e);
         }
         try {
-            return resolve(new RecoveryState(node, running, record), latest);
+            PendingWork pending = resolve(new RecoveryState(node, running, record), latest);
+            boolean exited = pending instanceof PendingWork.MemberUnhealthy && hasUnitFailed();
+            backoff = exited ? new Backoff(latest, time.after(START_BACKOFF), pending) : null;
+            if (exited) {
+                startedOperationId = null;
+            }
+            return pending;
         } catch (OperationStoreException e) {
             return new PendingWork.Cleanup(e.notice());
         }
@@ -280,10 +305,23 @@ final class CrashRecovery {
         if (holdDownReason != null && !isKnownToBeUp()) {
             return Optional.of(holdDown(memberLabel, holdDownReason));
         }
+        UnitState state = hasStartedEtcd(checkpoint) ? readUnitState().orElse(null) : null;
+        if (state != null && !state.isDown()) {
+            // A start request would cancel an operator's stop job.
+            return Optional.empty();
+        }
+        if (state != null && isStoppedExternally(state)) {
+            timer.disarm();
+            return Optional.of(pendingExternalStop(memberLabel));
+        }
+        startedOperationId = null;
         try {
             lifecycle.starter().start();
             if (holdDownReason != null) {
                 store.tryWrite(checkpoint.withHoldDownReason(null));
+            }
+            if (isNewInvocationRunning(checkpoint)) {
+                startedOperationId = checkpoint.operationId();
             }
             return Optional.empty();
         } catch (UnsafeStartException e) {
@@ -293,6 +331,35 @@ final class CrashRecovery {
             logStartFailure(checkpoint.operationId(), e);
             return Optional.of(START_FAILED);
         }
+    }
+
+    private boolean hasStartedEtcd(@Nullable OperationCheckpoint checkpoint) {
+        return checkpoint != null && checkpoint.operationId().equals(startedOperationId);
+    }
+
+    private boolean isNewInvocationRunning(OperationCheckpoint checkpoint) {
+        return readUnitState()
+                .filter(state -> state.isActive() || state.activeState() == UnitState.ActiveState.ACTIVATING)
+                .filter(state -> !checkpoint.isPreviousInvocation(state))
+                .isPresent();
+    }
+
+    /** Returns whether a unit that was running has been stopped. A removed member also exits without an error. */
+    private boolean isStoppedExternally(UnitState state) {
+        try {
+            return state.activeState() == UnitState.ActiveState.INACTIVE
+                    && !unit.hasJob()
+                    && !lifecycle.isMemberRemoved();
+        } catch (UnitException e) {
+            log.warn("{}", e.getMessage());
+            return false;
+        }
+    }
+
+    private static PendingWork pendingExternalStop(String memberLabel) {
+        return new PendingWork.Maintenance(Notice.of(memberLabel + " was stopped externally before it became healthy.")
+                .withDetail("No other member can be stopped until this one is started.")
+                .withNext(NextCommands.START));
     }
 
     private PendingWork holdDown(String memberLabel, String reason) {
@@ -547,6 +614,10 @@ final class CrashRecovery {
         return readUnitState().map(state -> !state.isDown()).orElse(false);
     }
 
+    private boolean hasUnitFailed() {
+        return readUnitState().map(UnitState::activeState).equals(Optional.of(UnitState.ActiveState.FAILED));
+    }
+
     private Optional<UnitState> readUnitState() {
         try {
             return Optional.of(unit.state());
@@ -568,8 +639,12 @@ final class CrashRecovery {
         if (!onlyDefragmented) {
             timer.ensureStarted();
         }
-        List<GateView> failedGates =
-                onlyDefragmented ? start.awaitHealthy(deadline) : start.startAndAwaitHealthy(deadline);
+        List<GateView> failedGates = onlyDefragmented || hasStartedEtcd(state.running())
+                ? start.awaitHealthy(deadline)
+                : start.startAndAwaitHealthy(deadline);
+        if (start.hasAttemptedStart()) {
+            startedOperationId = null;
+        }
         if (failedGates.isEmpty()) {
             return complete(state, true);
         }
@@ -582,12 +657,14 @@ final class CrashRecovery {
             return new PendingWork.MemberUnhealthy(
                     Notice.of(label + " is not healthy yet.").withDetail(Gate.summary(failedGates)));
         }
-        return new PendingWork.MemberUnhealthy(Notice.of(
-                        label + " has been unhealthy since its defragmentation began (operation "
+        if (readUnitState().filter(this::isStoppedExternally).isPresent()) {
+            return pendingExternalStop(label);
+        }
+        return new PendingWork.MemberUnhealthy(
+                Notice.of(label + " has been unhealthy since its defragmentation began (operation "
                                 + Objects.requireNonNull(disruption).operation() + ").")
-                .withDetail(Gate.summary(failedGates))
-                .withDetail("The disruption record is kept until the member is healthy.")
-                .withNext("If etcd was stopped manually", unit.manualCommands().start()));
+                        .withDetail(Gate.summary(failedGates))
+                        .withDetail("The disruption record is kept until the member is healthy."));
     }
 
     /**

@@ -26,7 +26,7 @@ public final class MemberStart {
 
     private static final Logger log = LoggerFactory.getLogger(MemberStart.class);
 
-    private static final Duration START_RETRY_DELAY = Duration.ofSeconds(5);
+    static final Duration START_RETRY_DELAY = Duration.ofSeconds(5);
     private static final Duration MIN_POLL_INTERVAL = Duration.ofMillis(50);
     private static final Duration MAX_POLL_INTERVAL = Duration.ofSeconds(1);
 
@@ -122,6 +122,11 @@ public final class MemberStart {
         }
     }
 
+    /** Returns whether etcd was found down at least once, regardless of whether the start succeeded. */
+    boolean hasAttemptedStart() {
+        return nextStartAttempt != null;
+    }
+
     /** Returns the preflight failure that prevented the latest start attempt, if any. */
     Optional<UnsafeStartException> unsafeStart() {
         return Optional.ofNullable(unsafeStart);
@@ -169,9 +174,9 @@ public final class MemberStart {
     }
 
     /**
-     * Like {@link #startAndAwaitHealthy}, for a member that the agent did not stop. Starts etcd only if it has crashed,
-     * for example because a defragmentation filled the disk. An inactive unit was stopped by an operator and is not
-     * started.
+     * Like {@link #startAndAwaitHealthy}, for a member that the agent did not stop or has already started. Starts etcd
+     * only if it has crashed, for example because a defragmentation filled the disk. An inactive unit was stopped by an
+     * operator and is not started.
      */
     public List<GateView> awaitHealthy(Deadline deadline) throws InterruptedException {
         return await(deadline, this::startIfCrashed, observation -> false);
@@ -188,6 +193,9 @@ public final class MemberStart {
     private void startIfCrashed() {
         if (hasCrashed()) {
             startIfNotRunning();
+        }
+        if (unsafeStart == null && !startRefused) {
+            timer.renewIfDue();
         }
     }
 

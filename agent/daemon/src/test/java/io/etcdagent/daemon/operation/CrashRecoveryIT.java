@@ -44,7 +44,7 @@ class CrashRecoveryIT {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);
 
-    /** Equals the timeout of a reconciliation pass, so that each pass ends after one observation. */
+    /** Exceeds the timeout of a reconciliation pass, so that each pass ends after one observation. */
     private static final Duration OBSERVATION_DURATION = Duration.ofSeconds(10);
 
     private static final Duration MINUTE = Duration.ofMinutes(1);

@@ -163,7 +163,7 @@ class SafetyRulesTest {
             new Rule(
                     "the guard's record is kept while a job is pending",
                     Simulation.GUARD_KILLS,
-                    new Mutation("operation/CrashRecovery", "!unit.hasJob() &&", "")),
+                    new Mutation("operation/CrashRecovery", "return !unit.hasJob() &&", "return")),
             new Rule(
                     "no checkpoint is written between stop and start",
                     Simulation.AGENTS,
