@@ -12,12 +12,15 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.data.DataReader;
+import io.etcdagent.daemon.diagnosis.AgentActivity;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.PeerUrlChange;
 import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.metrics.AgentMetrics;
 import io.etcdagent.daemon.metrics.EventCounters;
+import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.daemon.time.Time;
@@ -102,7 +105,7 @@ public final class AgentServices {
                 core.gates(),
                 core.guard(),
                 cluster::localNode,
-                services::diagnose,
+                () -> services.diagnose(activityOf(core.operations())),
                 this::localProblems,
                 services::describeInvalidValues,
                 time);
@@ -172,6 +175,16 @@ public final class AgentServices {
                 services.backups()::view,
                 services.backups()::submit,
                 metrics::render);
+    }
+
+    private static AgentActivity activityOf(Operations operations) {
+        if (operations.current().isPresent()) {
+            return AgentActivity.OPERATION;
+        }
+        PendingWork pending = operations.pendingWork();
+        return pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance
+                ? AgentActivity.IDLE
+                : AgentActivity.CRASH_RECOVERY;
     }
 
     private SelfRestart createSelfRestart(boolean supervised) {

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.diagnosis.AgentActivity;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.PreflightDiagnosis;
@@ -226,9 +227,9 @@ final class HostServices implements AgentCore.Extension {
     }
 
     /** Diagnoses the local member, including preflight findings for its next start. */
-    DiagnosisReport diagnose() {
+    DiagnosisReport diagnose(AgentActivity activity) {
         AtomicReference<DiagnosisReport> report = new AtomicReference<>();
-        diagnosisMutex.run(() -> report.set(PreflightDiagnosis.merge(diagnostics.get(), runPreflight())));
+        diagnosisMutex.run(() -> report.set(PreflightDiagnosis.merge(diagnostics.diagnose(activity), runPreflight())));
         return Objects.requireNonNull(report.get());
     }
 

@@ -25,7 +25,7 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /** Collects evidence about the local member and diagnoses why it is down or unhealthy. Thread-safe. */
-public final class Diagnostics implements Supplier<DiagnosisReport> {
+public final class Diagnostics {
 
     /**
      * The number of log lines to read. A Go crash prints about 200 lines after its cause, and a rejected peer causes
@@ -76,13 +76,16 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
      * Diagnoses the member. Blocks for one health check, two journalctl calls and one systemctl call. If the member is
      * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
      */
-    @Override
-    public DiagnosisReport get() {
-        return diagnose(observer.get());
+    public DiagnosisReport diagnose(AgentActivity activity) {
+        return diagnose(observer.get(), activity);
     }
 
-    /** Diagnoses the member based on a fresh observation. */
+    /** Diagnoses the member for the running operation, based on a fresh observation. */
     public DiagnosisReport diagnose(HealthObservation observation) {
+        return diagnose(observation, AgentActivity.OPERATION);
+    }
+
+    private DiagnosisReport diagnose(HealthObservation observation, AgentActivity activity) {
         List<String> skippedChecks = new ArrayList<>();
         Optional<LocalMember> member = localMember.get();
         if (member.isEmpty()) {
@@ -112,6 +115,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
                 log,
                 change,
                 lastOperation.get(),
+                activity,
                 highWaterMarks.get(),
                 skippedChecks));
     }

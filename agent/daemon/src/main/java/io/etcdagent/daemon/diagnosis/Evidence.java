@@ -35,6 +35,7 @@ import java.util.stream.Collectors;
  * @param disk the member's data; empty if its location is unknown
  * @param change a file change after etcd exited, which invalidates the log as evidence
  * @param lastOperation the latest operation of this agent
+ * @param activity what the agent is doing now; the latest operation may be unfinished although it has ended
  * @param highWaterMarks the log position that each observed member is known to have reached
  * @param skippedChecks the checks that could not be performed, each with the reason
  */
@@ -46,6 +47,7 @@ record Evidence(
         EtcdLog log,
         Optional<FileChange> change,
         Optional<LastOperation> lastOperation,
+        AgentActivity activity,
         Marks highWaterMarks,
         List<String> skippedChecks) {
 

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -240,27 +241,29 @@ final class NextSteps {
                 .onlyIf(Condition.QUORUM_LOST);
     }
 
-    /**
-     * Returns whether the agent is verifying a start. During that phase, the agent refuses another start and restarts a
-     * manually stopped etcd within seconds.
-     */
+    /** Returns whether the agent is verifying a start, during which it refuses another one. */
     private static boolean isAgentStartingEtcd(Evidence evidence) {
         return evidence.lastOperation()
-                .filter(operation -> operation.state() == OperationState.RUNNING
+                .filter(operation -> evidence.activity() != AgentActivity.IDLE
+                        && operation.state() == OperationState.RUNNING
                         && operation.phase() == Phase.VERIFY
                         && operation.kind() != OperationKind.REBUILD)
                 .isPresent();
     }
 
     /**
-     * Returns whether the agent would restart etcd after a manual stop. This includes crash recovery, which does not
-     * advance the phase of the interrupted restart.
+     * Returns whether the agent would restart etcd after a manual stop. A running operation does, and so does an
+     * unfinished replacement, which the agent keeps resuming.
      */
     private static boolean wouldAgentUndoStop(Evidence evidence) {
+        LastOperation operation = evidence.lastOperation().orElse(null);
+        if (operation == null
+                || (evidence.activity() != AgentActivity.OPERATION
+                        && !operation.kind().createsNewMember())) {
+            return false;
+        }
         return isAgentStartingEtcd(evidence)
-                || evidence.lastOperation()
-                        .filter(operation -> operation.kind() == OperationKind.RESTART && operation.isControllingUnit())
-                        .isPresent();
+                || (operation.kind() == OperationKind.RESTART && operation.isControllingUnit());
     }
 
     /** Returns whether etcd is running and would stay down after a manual stop. */

@@ -148,7 +148,7 @@ final class DiskReaderTest {
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         evidence::highWaterMarks)
-                .get();
+                .diagnose(AgentActivity.IDLE);
     }
 
     /** Asserts that the given failure is the only finding and that one of its reasons starts with the given regex. */
@@ -351,7 +351,7 @@ final class DiskReaderTest {
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         () -> Marks.NONE)
-                .get();
+                .diagnose(AgentActivity.IDLE);
     }
 
     private static EvidenceFixture stopped() {

@@ -203,6 +203,7 @@ final class EvidenceFixture {
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
                 Optional.empty(),
                 lastOperation,
+                AgentActivity.OPERATION,
                 new Marks(marks, Map.of()),
                 List.of());
     }

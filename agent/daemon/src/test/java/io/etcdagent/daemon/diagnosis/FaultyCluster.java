@@ -191,7 +191,7 @@ final class FaultyCluster implements AutoCloseable {
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         () -> Marks.NONE)
-                .get();
+                .diagnose(AgentActivity.IDLE);
     }
 
     private HealthObservation observe() {
