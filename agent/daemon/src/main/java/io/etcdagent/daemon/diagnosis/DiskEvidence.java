@@ -393,6 +393,22 @@ record DiskEvidence(
                 : Optional.empty();
     }
 
+    /**
+     * Returns whether the local member was removed while it was down, and a member on another host has joined since.
+     * Its data may be the only copy of some writes if the other disks lost them unnoticed. The logs cannot be compared,
+     * because the cluster has moved on.
+     */
+    static boolean wasReplacedWhileDown(Evidence evidence) {
+        DiskEvidence disk = evidence.disk().orElse(null);
+        return disk != null
+                && disk.walOwner(evidence.cluster())
+                        .filter(disk.storedMembers::contains)
+                        .isPresent()
+                && evidence.members().stream()
+                        .anyMatch(member ->
+                                !disk.storedMembers.contains(member.id()) && !evidence.hasLocalPeerUrl(member));
+    }
+
     private boolean isAheadOf(ClusterView cluster) {
         return wal.isPresent()
                 && walOwner(cluster).isPresent()

@@ -141,6 +141,10 @@ final class NextSteps {
                 && evidence.cluster().servingVoters().isEmpty();
     }
 
+    static List<NextStep> rejoinReplacedHost(Evidence evidence) {
+        return discard(evidence, "host returned", /* needsStop= */ true);
+    }
+
     static List<NextStep> replaceStrayMember(Evidence evidence) {
         return discard(evidence, "stray cluster", /* needsStop= */ true);
     }
