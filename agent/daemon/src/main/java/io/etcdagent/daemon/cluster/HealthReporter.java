@@ -90,14 +90,19 @@ public final class HealthReporter {
             steps.add(RollbackDetector.acceptStep("To continue without the lost writes"));
         }
         // The steps for a rolled-back member include its diagnosis.
-        boolean rolledBack = view.localMember()
-                .filter(member -> view.rolledBackMembers().containsKey(member.id()))
-                .isPresent();
+        boolean rolledBack = view.otherClusters().isEmpty()
+                && view.localMember()
+                        .filter(member -> view.rolledBackMembers().containsKey(member.id()))
+                        .isPresent();
         if (nodeHealth.verdict() != Verdict.HEALTHY && !rolledBack) {
             steps.add(diagnoseStep(nodeHealth));
         }
         if (view.localId().isEmpty() && view.members().isEmpty()) {
             steps.add(MemberAdvice.joinStep(List.of()));
+        }
+        if (!view.otherClusters().isEmpty()) {
+            // The hosts of the listed members may belong to the other cluster, where these steps would have no effect.
+            return steps;
         }
         view.members().ifPresent(list -> list.members().forEach(member -> steps.addAll(memberSteps(view, member))));
         if (!view.alarms().isEmpty()) {

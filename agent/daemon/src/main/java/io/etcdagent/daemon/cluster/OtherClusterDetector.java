@@ -331,10 +331,33 @@ public final class OtherClusterDetector implements AutoCloseable {
                                         "systemctl stop " + ShellWords.quote(unit))
                                 .on(otherHosts)
                                 .onlyIf(Condition.LOSS_ACCEPTED),
-                        rejoinStep("Then, one host at a time", unit).on(otherHosts),
+                        discardStep(view, unit).on(otherHosts),
                         new NextStep("To see how to discard this cluster instead", "etcd-agentctl health")
                                 .on(otherHosts.stream().limit(1).toList())
                                 .optional())));
+    }
+
+    /**
+     * Returns the step that moves a host of the other cluster to this one. A recovery finds this cluster only through
+     * addresses that the host knows, so a join with an explicit endpoint is needed if the clusters share no host.
+     */
+    private static NextStep discardStep(ClusterView view, String unit) {
+        String purpose = "Then, one host at a time";
+        List<String> listedHosts = view.members().orElseThrow().members().stream()
+                .map(Member::hostName)
+                .toList();
+        boolean sharesHost = view.otherClusters().stream()
+                .flatMap(other -> other.members().members().stream())
+                .map(Member::hostName)
+                .anyMatch(listedHosts::contains);
+        if (sharesHost || view.servingVoters().isEmpty()) {
+            return rejoinStep(purpose, unit);
+        }
+        return new NextStep(
+                        purpose,
+                        MemberAdvice.joinCommand(view.servingVoters())
+                                + " --yes --override no-client-data --reason 'two clusters'")
+                .onlyIf(Condition.LOSS_ACCEPTED);
     }
 
     /**

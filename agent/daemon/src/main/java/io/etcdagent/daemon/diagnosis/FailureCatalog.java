@@ -637,7 +637,8 @@ final class FailureCatalog {
                     .logPatterns("exceeded backend quota")
                     .logPatterns("alarm NOSPACE raised", "alarm raised.*NOSPACE")
                     .definedBy(alarmActive("NOSPACE"))
-                    .unless(Evidence::noServingVoter)
+                    // The alarm cannot be cleared until one of two clusters has been discarded.
+                    .unless(Evidence::noServingVoter, ClusterEvidence::twoClusters)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
                     .nextStep(NextSteps::repairOthersFirst)
                     .nextStep("Preview the compaction and defragmentation", "etcd-agentctl alarms clear --dry-run")
