@@ -65,6 +65,17 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
         return requester + " on " + host;
     }
 
+    /**
+     * Returns whether the record was written on this node for its current member or for an earlier one. The agent
+     * forgets an earlier member's ID when it switches to another cluster and back.
+     */
+    public boolean isOriginOf(Disruption disruption) {
+        return owns(disruption)
+                || (disruption.clusterId().equals(cluster.hex())
+                        && disruption.host().equals(host)
+                        && disruption.memberName().equals(memberName));
+    }
+
     public boolean owns(Disruption disruption) {
         return disruption.memberId().equals(member.hex())
                 && disruption.clusterId().equals(cluster.hex());

@@ -424,6 +424,9 @@ public final class OperationRun {
     private boolean isForReplacedMember(Disruption disruption) {
         String memberId = disruption.memberId();
         JoinPlan join = checkpoint.join();
+        if (request.kind() == OperationKind.RECOVER && node.isOriginOf(disruption)) {
+            return true;
+        }
         // After a switch to another cluster, the node has a different member ID than the checkpoint.
         return join == null
                 ? memberId.equals(checkpoint.memberId()) || node.owns(disruption)

@@ -146,7 +146,7 @@ final class RecoverGateCheck implements OperationGates {
     private List<GateView> evaluateOnce(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         HealthObservation observation = observer.observe();
         LockState lockState = stopGates.heldLockState(claim);
-        RecordState recordState = stopGates.recordStateUnderLock(run, recordWritten, run.node()::owns);
+        RecordState recordState = stopGates.recordStateUnderLock(run, recordWritten, run.node()::isOriginOf);
         if (failureCause == null) {
             failureCause = diagnose(observation);
         }
