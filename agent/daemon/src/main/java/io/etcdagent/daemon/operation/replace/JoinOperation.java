@@ -231,7 +231,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         try {
             stop.restoreRecord();
         } catch (CoordinationException | OperationAbortedException e) {
-            return replacement.unfinishedResult("Cannot restore the disruption record: " + e.getMessage());
+            String cause = "Cannot restore the disruption record: " + e.getMessage();
+            return replacement.isSuperseded(observer.observeCluster())
+                    ? replacement.handleFailure(cause)
+                    : replacement.unfinishedResult(cause);
         }
         ClusterView cluster = observer.observeCluster();
         Optional<Member> runningMember = replacement

@@ -153,7 +153,11 @@ public final class JoinProcedure implements ResumableProcedure {
     public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
         JoinPlan plan = plan(checkpoint);
         switchToTarget(plan);
-        if (!observer.observeCluster().isListStale()) {
+        ClusterView cluster = observer.observeCluster();
+        // The quorum of a replaced cluster does not return, so the join is resumed in order to fail.
+        boolean superseded = checkpoint.hasReachedStart()
+                && OtherClusterDetector.findSuccessor(cluster).isPresent();
+        if (!cluster.isListStale() || superseded) {
             return Optional.empty();
         }
         return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("Join " + checkpoint.operationId()

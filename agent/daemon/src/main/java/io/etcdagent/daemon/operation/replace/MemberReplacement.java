@@ -633,7 +633,7 @@ final class MemberReplacement {
     }
 
     /** Returns whether the new member was installed for a cluster that has since been replaced. */
-    private boolean isSuperseded(ClusterView cluster) {
+    boolean isSuperseded(ClusterView cluster) {
         return !isBefore(Phase.START)
                 && OtherClusterDetector.findSuccessor(cluster).isPresent();
     }
