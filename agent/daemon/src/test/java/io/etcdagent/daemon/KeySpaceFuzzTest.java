@@ -82,7 +82,7 @@ final class KeySpaceFuzzTest {
         DISK_SPACE(KEYS.diskSpaceReports() + "a1", new Report(1)),
         LATEST_BACKUP(KEYS.latestBackup(), new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
         BACKUP_CLAIM(KEYS.backupClaim(), new BackupClaim("a1", NOW)),
-        REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1));
+        REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, true));
 
         private final String key;
         private final String sample;

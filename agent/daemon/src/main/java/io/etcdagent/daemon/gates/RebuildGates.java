@@ -44,6 +44,10 @@ public final class RebuildGates {
             soft(GateId.LATEST_DATA, RebuildGates::latestData),
             hard(GateId.CONFIRMED, context -> confirmed(context.confirmation())));
 
+    /** The gates whose override accepts a loss of writes. */
+    public static final Set<GateId> WRITE_LOSS_GATES =
+            Set.of(GateId.MEMBERS_LOST, GateId.LATEST_DATA, GateId.WAL_APPLIED);
+
     private RebuildGates() {}
 
     /**

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.datadir.wal.WalWrites;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -71,32 +72,45 @@ final class RebuildDetector {
     /**
      * Returns why the local data is unusable in the given cluster, even if it is intact. A cluster without a
      * {@link RebuildRecord} may have been restored manually from an old snapshot, so an operator must still accept the
-     * loss of the local data.
+     * loss of the local data. So must the loss of newer local data that the rebuild did not expect, for example because
+     * the disk of its source had been rolled back.
      */
     FailureCause failureCause(ClusterView cluster) {
-        if (readRecord(cluster).isEmpty() && hasDataOfOtherCluster(cluster)) {
-            return new FailureCause.OperatorDecision(
-                    DiagnosisId.CLUSTER_REPLACED.wireName(),
-                    "Cluster " + cluster.members().orElseThrow().clusterId().hex()
+        String clusterId = cluster.members().orElseThrow().clusterId().hex();
+        Optional<RebuildRecord> record = readRecord(cluster);
+        if (record.isEmpty() && hasDataOfOtherCluster(cluster)) {
+            return operatorDecision(
+                    "Cluster " + clusterId
                             + " was not created by etcd-agentctl rebuild and may lack writes that exist on this node.",
-                    List.of(
-                            new NextStep(
-                                            "To keep this node's cluster, stop etcd on the hosts of the other one, then run",
-                                            "etcd-agentctl start")
-                                    .optional(),
-                            new NextStep(
-                                            "To discard this node's data",
-                                            "etcd-agentctl recover --yes --override data-unusable --reason 'restored manually'")
-                                    .onlyIf(NextStep.Condition.LOSS_ACCEPTED)));
+                    "restored manually");
+        }
+        Optional<String> warning = newerDataWarning(cluster);
+        if (warning.isPresent() && record.filter(RebuildRecord::lossAccepted).isEmpty()) {
+            return operatorDecision(
+                    "This node's data is newer than the source of cluster " + clusterId
+                            + ", whose rebuild was not expected to lose any writes.",
+                    "writes discarded");
         }
         return new FailureCause.Recoverable(
                 DiagnosisId.CLUSTER_REBUILT.wireName(),
-                "The cluster was rebuilt as "
-                        + cluster.members().orElseThrow().clusterId().hex()
-                        + ", which this node can only join as a new member."
-                        + newerDataWarning(cluster)
-                                .map(warning -> " " + warning)
-                                .orElse(""));
+                "The cluster was rebuilt as " + clusterId + ", which this node can only join as a new member."
+                        + warning.map(text -> " " + text).orElse(""));
+    }
+
+    private static FailureCause operatorDecision(String description, String overrideReason) {
+        return new FailureCause.OperatorDecision(
+                DiagnosisId.CLUSTER_REPLACED.wireName(),
+                description,
+                List.of(
+                        new NextStep(
+                                        "To keep this node's cluster, stop etcd on the hosts of the other one, then run",
+                                        "etcd-agentctl start")
+                                .optional(),
+                        new NextStep(
+                                        "To discard this node's data",
+                                        "etcd-agentctl recover --yes --override data-unusable --reason "
+                                                + ShellWords.quote(overrideReason))
+                                .onlyIf(NextStep.Condition.LOSS_ACCEPTED)));
     }
 
     /** Returns a warning if the local data is or may be newer than the source of the rebuild. */

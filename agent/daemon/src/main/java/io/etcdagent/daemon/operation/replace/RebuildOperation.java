@@ -31,6 +31,7 @@ import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
 import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -360,8 +361,11 @@ final class RebuildOperation extends Operation {
      * alarm, the only effect is that joining nodes cannot determine whether their data is newer.
      */
     private void writeRebuildRecord(RebuildManifest manifest) {
-        RebuildRecord record =
-                new RebuildRecord(run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex());
+        boolean lossAccepted = manifest.parameters().backup() != null
+                || GateId.findAll(run.checkpoint().overrides()).stream()
+                        .anyMatch(RebuildGates.WRITE_LOSS_GATES::contains);
+        RebuildRecord record = new RebuildRecord(
+                run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex(), lossAccepted);
         try {
             localEtcd
                     .connection()

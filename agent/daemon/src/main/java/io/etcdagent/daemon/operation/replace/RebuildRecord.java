@@ -15,9 +15,10 @@ import io.etcdagent.daemon.coordination.ValueFormat;
  * @param revision the revision of the source before the bump
  * @param index the last Raft index of the old cluster that the source covered, or 0 if the source came from another
  *     cluster
+ * @param lossAccepted whether the operator accepted a loss of writes, by restoring a backup or overriding a gate
  */
 @Json
-public record RebuildRecord(String clusterId, long revision, long index) {
+public record RebuildRecord(String clusterId, long revision, long index, boolean lossAccepted) {
 
     public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.strict(RebuildRecord.class, (record, name) -> {
         require("clusterId", FieldRules.isHexId(record.clusterId()));
