@@ -236,18 +236,22 @@ public final class RebuildGates {
         long runningVoters = runningPeers.stream().filter(Peer::voter).count()
                 + (context.local().aliveVoter() ? 1 : 0);
         if (runningVoters >= context.quorum()) {
-            // etcd reports readiness once it is part of a quorum, so a quorum that needs a starting member is not
-            // serving.
+            String evidence = runningVoters + " voters are running, and the quorum is " + context.quorum()
+                    + ". They may be serving clients even though reads by this agent fail.";
+            NextStep diagnose = new NextStep(
+                    "To find out why reads fail (certificates, authentication, slow disk)", "etcd-agentctl diagnose");
+            String purpose = "To stop etcd and rebuild anyway";
+            // etcd reports readiness once it is part of a quorum, so a quorum that needs a starting member is unlikely
+            // to be serving.
             if (runningVoters == context.quorum() && context.isLocalVoterStarting()) {
-                stop = NextStep.run(stopCommand).onlyIf(Condition.QUORUM_LOST);
+                return fail(
+                        evidence,
+                        diagnose,
+                        new NextStep(purpose, stopCommand).onlyIf(Condition.QUORUM_LOST),
+                        new NextStep("Then check again", "etcd-agentctl rebuild --dry-run")
+                                .onlyIf(Condition.QUORUM_LOST));
             }
-            return fail(
-                    runningVoters + " voters are running, and the quorum is " + context.quorum()
-                            + ". They may be serving clients even though reads by this agent fail.",
-                    new NextStep(
-                            "To find out why reads fail (certificates, authentication, slow disk)",
-                            "etcd-agentctl diagnose"),
-                    stop.withPurpose("To stop etcd and rebuild anyway"));
+            return fail(evidence, diagnose, stop.withPurpose(purpose));
         }
         return pass("The cluster has no quorum (voters: " + runningVoters + " running, " + context.quorum()
                 + " required).");
