@@ -455,10 +455,10 @@ class AgentSimulationTest {
             // The restarted agent finds etcd running with a stop job still queued.
             case 0 -> host.crash(Duration.ofSeconds(1));
             // Only the rescue timer can start etcd.
-            case 1 -> unit.denyStarts();
+            case 1 -> unit.setStartsDenied(true);
             // As above, but the checkpoint is lost, so the restarted agent relies on the disruption record.
             case 2 -> {
-                unit.denyStarts();
+                unit.setStartsDenied(true);
                 host.checkpoints().wipe();
                 host.crash(Duration.ofSeconds(1));
             }

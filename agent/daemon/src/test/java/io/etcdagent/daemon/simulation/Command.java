@@ -55,6 +55,7 @@ public sealed interface Command {
     enum Systemctl implements Command {
         START_ETCD,
         STOP_ETCD,
+        RESTART_ETCD,
         ENABLE_ETCD,
         START_AGENT,
         RESTART_AGENT

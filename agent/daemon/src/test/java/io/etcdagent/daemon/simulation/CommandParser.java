@@ -165,6 +165,7 @@ public final class CommandParser {
 
     private Command parseSystemctl() {
         flag("--no-block");
+        flag("--job-mode=ignore-dependencies");
         String verb = next();
         if (Set.of("status", "cat", "show").contains(verb)) {
             return Report.OTHER;
@@ -172,6 +173,7 @@ public final class CommandParser {
         return switch (verb + " " + next()) {
             case "start etcd.service" -> Systemctl.START_ETCD;
             case "stop etcd.service" -> Systemctl.STOP_ETCD;
+            case "restart etcd.service" -> Systemctl.RESTART_ETCD;
             case "enable etcd.service" -> Systemctl.ENABLE_ETCD;
             case "start etcd-agent" -> Systemctl.START_AGENT;
             case "restart etcd-agent" -> Systemctl.RESTART_AGENT;

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -49,6 +50,10 @@ final class DisasterInvariants {
         private boolean tampered;
 
         private long tamperedAtNanos = Long.MIN_VALUE / 2;
+
+        /** When the gates of the latest restart passed. They include the only preflight before the stop. */
+        private long gatesPassedAtNanos;
+
         private long frozenFromNanos;
         private long frozenUntilNanos;
         private int lastStartCount;
@@ -95,6 +100,11 @@ final class DisasterInvariants {
         hosts.put(host, state);
         host.unit().beforeStop(() -> checkStop(host, state));
         host.unit().onAgentStart(() -> checkStart(host, state));
+        host.checkpoints().observeWrites(checkpoint -> {
+            if (checkpoint.phase() == Phase.MOVE_LEADER && checkpoint.baseline() == null) {
+                state.gatesPassedAtNanos = scheduler.nanos();
+            }
+        });
     }
 
     /** Adds an event to the short history that precedes the trace in a failure. */
@@ -266,6 +276,8 @@ final class DisasterInvariants {
         }
         state.plannedStop = Optional.of(kind);
         state.tampered = wasTamperedAfterPreflight(state)
+                || (kind == OperationKind.RESTART
+                        && state.tamperedAtNanos >= state.gatesPassedAtNanos - PREFLIGHT_WINDOW.toNanos())
                 || isStartHarmful(host)
                 || !host.unit().settings().equals(node.settings());
     }
@@ -320,7 +332,7 @@ final class DisasterInvariants {
 
     /** Returns the checks to run once the outcome of a command is known. Call this before sending the command. */
     Shell.OutcomeListener beforeCommand(SimulatedHost host, Command command) {
-        if (command == Command.Systemctl.STOP_ETCD) {
+        if (command == Command.Systemctl.STOP_ETCD || command == Command.Systemctl.RESTART_ETCD) {
             onTampering(host);
         }
         if (command.isMutating() && warnsOfDataLoss(command)) {

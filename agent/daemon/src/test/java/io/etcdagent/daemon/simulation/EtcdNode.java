@@ -180,6 +180,9 @@ final class EtcdNode {
         if (data != null) {
             addMismatchWarnings(data, lines);
         }
+        if (isListening() && !isReady()) {
+            lines.add(log.publishFailed());
+        }
         return lines;
     }
 

@@ -63,6 +63,15 @@ final class ProcessLog {
         }
     }
 
+    /** Returns the warning that etcd repeats for as long as it waits for a quorum after its start. */
+    String publishFailed() {
+        return format(
+                "warn",
+                "failed to publish local member to cluster through raft",
+                "error",
+                "etcdserver: request timed out");
+    }
+
     /** Returns the warning that etcd repeats for as long as a process of another cluster has a peer's URL. */
     String clusterIdMismatch(EtcdData local, MemberId peer, ClusterId remoteCluster) {
         return format(

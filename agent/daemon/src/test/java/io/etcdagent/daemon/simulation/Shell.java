@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.Caller;
+import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Role;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.Command.Report;
@@ -40,6 +41,7 @@ final class Shell {
 
     private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration AGENT_RESTART_TIME = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
     /** After this time the operator presses Ctrl-C, and the operation continues in the background. */
@@ -271,9 +273,23 @@ final class Shell {
         return Output.succeeded("", List.of());
     }
 
+    /** Submits a request. Like etcd-agentctl, waits for an agent that restarts to reload etcd's settings. */
+    private OperationView submit(SimulatedHost host, OperationRequest request)
+            throws ApiException, RequestRefusedException, AgentUnreachableException {
+        try {
+            return call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
+        } catch (ApiException e) {
+            if (!e.problem().type().equals(ProblemType.RESTARTING.uri())) {
+                throw e;
+            }
+        }
+        scheduler.sleep(AGENT_RESTART_TIME, "await the agent on", host.name());
+        return call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
+    }
+
     private OperationView runOperation(SimulatedHost host, OperationRequest request)
             throws ApiException, RequestRefusedException, AgentUnreachableException {
-        OperationView operation = call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
+        OperationView operation = submit(host, request);
         String id = operation.id();
         long deadline = scheduler.deadlineAfter(FOLLOW_TIMEOUT);
         while (operation.state() == OperationState.RUNNING && scheduler.nanos() < deadline) {
@@ -335,6 +351,10 @@ final class Shell {
             case STOP_ETCD -> {
                 unit.stopManually();
                 scheduler.waitUntil(() -> !unit.isStopping(), FOLLOW_TIMEOUT, "await stop");
+            }
+            case RESTART_ETCD -> {
+                systemctl(host, Systemctl.STOP_ETCD);
+                unit.startManually();
             }
             case ENABLE_ETCD -> unit.setEnabled(true);
             case RESTART_AGENT -> host.restartAgent();

@@ -106,7 +106,8 @@ final class SimulatedHost {
         disk = new SimulatedDisk(scheduler);
         checkpoints = new SimulatedOperationStore(scheduler, disk);
         unit = new SimulatedUnit(scheduler, etcd.node(name), disk, settings, this::checkStart);
-        rebootHook = new SimulatedRebootHook(scheduler, unit::isStopped, this::reboot);
+        rebootHook =
+                new SimulatedRebootHook(scheduler, () -> unit.isStopped() || unit.wasStartedManually(), this::reboot);
         hooks = new SimulatedHooks(scheduler, rebootHook, this::installVersion);
         programs = new SimulatedPrograms(scheduler, etcd, name, disk, unit::settings);
         sockets = new SimulatedSockets(scheduler, etcd, name);

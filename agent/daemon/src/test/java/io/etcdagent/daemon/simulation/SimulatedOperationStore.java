@@ -26,6 +26,7 @@ final class SimulatedOperationStore implements OperationStore {
     private long lastWriteNanos;
     private Consumer<OperationCheckpoint> beforeWrite = checkpoint -> {};
     private Consumer<OperationCheckpoint> afterWrite = checkpoint -> {};
+    private Consumer<OperationCheckpoint> observer = checkpoint -> {};
     private int remainingFailures;
 
     // Invariants and health checks read the checkpoint far more often than it changes.
@@ -46,6 +47,11 @@ final class SimulatedOperationStore implements OperationStore {
     /** Sets a listener that is called on the agent's thread once a write is durable. */
     void afterWrite(Consumer<OperationCheckpoint> listener) {
         afterWrite = listener;
+    }
+
+    /** Sets a listener for invariants, which is called before each write and is not replaced by fault injection. */
+    void observeWrites(Consumer<OperationCheckpoint> listener) {
+        observer = listener;
     }
 
     /** Fails the given number of writes, as a full disk would. */
@@ -99,6 +105,7 @@ final class SimulatedOperationStore implements OperationStore {
 
     @Override
     public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
+        observer.accept(checkpoint);
         beforeWrite.accept(checkpoint);
         scheduler.yieldToOthers("write checkpoint:", checkpoint);
         if (remainingFailures > 0) {

@@ -28,6 +28,7 @@ import java.util.stream.Stream;
  *
  * <p>It follows the latest output first, and starts over with {@code health} after each change. It waits before it
  * confirms that the quorum is lost, waits again before it accepts a loss of writes, and never takes an optional step.
+ * Once it has stopped etcd for such a procedure, it completes that procedure first.
  */
 final class SimulatedOperator {
 
@@ -49,6 +50,9 @@ final class SimulatedOperator {
     private static final int LOSS_COST = 2;
     private static final int BACKUP_COST = 10;
 
+    /** Ranks the rest of a procedure that the operator has already begun before all other steps, without a pause. */
+    private static final int CONFIRMED_DISCOUNT = 100;
+
     /** How many times a command may take effect in the same cluster state. Timing can cause legitimate repeats. */
     private static final int MAX_REPETITIONS = 3;
 
@@ -67,10 +71,17 @@ final class SimulatedOperator {
      * @param host empty for a new host
      * @param cost the sort key, lowest first; also the number of pauses before the task runs, capped at {@link
      *     #LOSS_COST}
+     * @param source the list of steps that the task came from
      */
-    private record Task(Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost) {
+    private record Task(
+            Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, List<NextStep> source) {
         String key() {
             return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
+        }
+
+        /** Returns the task without its delay, for a list whose condition the operator has already confirmed. */
+        Task confirmed() {
+            return new Task(host, line, condition, cost - CONFIRMED_DISCOUNT, source);
         }
     }
 
@@ -183,8 +194,10 @@ final class SimulatedOperator {
                 // systemctl prints nothing, so the operator continues with the list that the command came from.
                 List<Task> remaining = commands.get(commands.size() - 1) instanceof Command.Systemctl
                         ? tasks.stream()
-                                .takeWhile(next -> next.condition().equals(task.condition())
+                                .takeWhile(next -> next.source().equals(task.source())
+                                        && next.condition().equals(task.condition())
                                         && task.condition().isPresent())
+                                .map(Task::confirmed)
                                 .toList()
                         : toTasks(host.get(), output.steps(), 0);
                 tasks.clear();
@@ -192,7 +205,11 @@ final class SimulatedOperator {
                 return Progress.CHANGED;
             }
             progress = mutating ? Progress.BLOCKED : progress;
-            tasks.addAll(0, toTasks(host.get(), output.steps(), task.cost()));
+            tasks.addAll(
+                    0,
+                    toTasks(host.get(), output.steps(), task.cost()).stream()
+                            .map(next -> task.cost() < 0 && next.condition().isPresent() ? next.confirmed() : next)
+                            .toList());
         }
         return progress;
     }
@@ -275,7 +292,7 @@ final class SimulatedOperator {
             if (line != null && step.condition() != Condition.OTHER) {
                 Optional<Condition> condition = Optional.ofNullable(step.condition());
                 int cost = Math.max(minCost, cost(line, condition));
-                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost)));
+                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost, steps)));
             }
         }
         return result;

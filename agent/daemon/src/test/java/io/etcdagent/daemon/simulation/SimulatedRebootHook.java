@@ -13,16 +13,16 @@ import java.util.function.BooleanSupplier;
 final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
 
     private final Scheduler scheduler;
-    private final BooleanSupplier etcdStopped;
+    private final BooleanSupplier etcdLeftStopped;
     private final Runnable reboot;
     private int boot = 1;
 
     /** The boot in which the hook was started, or 0 if it has been stopped. */
     private int startedInBoot;
 
-    SimulatedRebootHook(Scheduler scheduler, BooleanSupplier etcdStopped, Runnable reboot) {
+    SimulatedRebootHook(Scheduler scheduler, BooleanSupplier etcdLeftStopped, Runnable reboot) {
         this.scheduler = scheduler;
-        this.etcdStopped = etcdStopped;
+        this.etcdLeftStopped = etcdLeftStopped;
         this.reboot = reboot;
     }
 
@@ -47,7 +47,7 @@ final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
         scheduler.newProcess("systemd").start("reboot", () -> {
             scheduler.sleep(scheduler.randomDuration(Duration.ofMillis(100), Duration.ofSeconds(10)), "reboot delay");
             if (boot == requestedInBoot) {
-                if (!etcdStopped.getAsBoolean()) {
+                if (!etcdLeftStopped.getAsBoolean()) {
                     // The disruption record may already have been removed.
                     throw new IllegalStateException("etcd was started while a reboot was pending");
                 }

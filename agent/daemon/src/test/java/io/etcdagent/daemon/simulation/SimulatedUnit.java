@@ -47,6 +47,7 @@ final class SimulatedUnit implements EtcdUnit {
     private final SimulatedJournal journal;
     private final SimulatedRescueTimer timer;
     private final Time clock;
+    private boolean startedManually;
     private Runnable beforeStop = () -> {};
     private Runnable onAgentStart = () -> {};
 
@@ -200,6 +201,7 @@ final class SimulatedUnit implements EtcdUnit {
     void startManually() {
         scheduler.record("systemctl start on " + node.host());
         startRequested = true;
+        startedManually = true;
         startWhenStopped();
     }
 
@@ -231,6 +233,10 @@ final class SimulatedUnit implements EtcdUnit {
     /** Starts etcd if the unit is enabled. */
     void powerOn() {
         poweredOff = false;
+        // The settings survive a rollback of the disk, so their binary must too.
+        if (disk.find(executable(settings.version())).isEmpty()) {
+            install(settings.version());
+        }
         if (enabled) {
             startWhenStopped();
         }
@@ -242,8 +248,8 @@ final class SimulatedUnit implements EtcdUnit {
     }
 
     /** Denies all further start requests of the agent. The rescue timer can still start etcd. */
-    void denyStarts() {
-        denyStarts = true;
+    void setStartsDenied(boolean denied) {
+        denyStarts = denied;
     }
 
     /** Keeps all further stop jobs queued for the given time. */
@@ -281,6 +287,11 @@ final class SimulatedUnit implements EtcdUnit {
     }
 
     /** Returns whether the agent's start inhibitor is in the data directory. */
+    /** Returns whether an operator has started etcd since the agent last stopped it. */
+    boolean wasStartedManually() {
+        return startedManually;
+    }
+
     boolean isStartBlocked() {
         return dataDirectory.isBlocked();
     }
@@ -450,6 +461,7 @@ final class SimulatedUnit implements EtcdUnit {
 
     @Override
     public void stop(Duration timeout) throws UnitException {
+        startedManually = false;
         aboutToStop = true;
         try {
             beforeStop.run();
@@ -466,6 +478,10 @@ final class SimulatedUnit implements EtcdUnit {
     @Override
     public void start() throws UnitException {
         startRequested = true;
+        // The agent runs reset-failed first, so a failed request leaves the unit inactive.
+        if (activeState() == ActiveState.FAILED) {
+            recordResult("success");
+        }
         systemctl("start");
         if (denyStarts) {
             throw new UnitException("systemctl start failed: Access denied");

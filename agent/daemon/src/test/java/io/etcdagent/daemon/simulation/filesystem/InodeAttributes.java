@@ -3,10 +3,16 @@ package io.etcdagent.daemon.simulation.filesystem;
 import java.nio.file.attribute.BasicFileAttributeView;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.FileTime;
+import java.nio.file.attribute.GroupPrincipal;
+import java.nio.file.attribute.PosixFileAttributes;
+import java.nio.file.attribute.PosixFilePermission;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.nio.file.attribute.UserPrincipal;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** The attributes of an inode. It has only one timestamp. */
-record InodeAttributes(Inode inode) implements BasicFileAttributes, BasicFileAttributeView {
+/** The attributes of an inode. It has only one timestamp, and is private to the user that runs the agent. */
+record InodeAttributes(Inode inode) implements PosixFileAttributes, BasicFileAttributeView {
 
     /** Returns an attribute of the {@code unix} view. */
     Object get(String attribute) {
@@ -72,6 +78,21 @@ record InodeAttributes(Inode inode) implements BasicFileAttributes, BasicFileAtt
     @Override
     public long size() {
         return inode.content().size();
+    }
+
+    @Override
+    public UserPrincipal owner() {
+        return group();
+    }
+
+    @Override
+    public GroupPrincipal group() {
+        return () -> System.getProperty("user.name");
+    }
+
+    @Override
+    public Set<PosixFilePermission> permissions() {
+        return PosixFilePermissions.fromString(isDirectory() ? "rwx------" : "rw-------");
     }
 
     @Override
