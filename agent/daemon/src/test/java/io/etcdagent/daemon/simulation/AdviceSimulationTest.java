@@ -12,6 +12,7 @@ import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.SimulatedOperator.RepairFailedException;
+import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
@@ -55,6 +56,8 @@ class AdviceSimulationTest {
         private final Shell shell;
         private final SimulatedHost host1;
         private final SimulatedHost host2;
+
+        /** The same as host2 in a cluster of two. */
         private final SimulatedHost host3;
 
         private Cluster(Scheduler scheduler, int size) {
@@ -65,7 +68,7 @@ class AdviceSimulationTest {
             shell = new Shell(scheduler, fixture.etcd, (host, command) -> outcome -> {});
             host1 = fixture.hosts.get(0);
             host2 = fixture.hosts.get(1);
-            host3 = fixture.hosts.get(2);
+            host3 = fixture.hosts.get(Math.min(2, size - 1));
         }
 
         private List<NextStep> run(SimulatedHost host, String command, Outcome expected) {
@@ -169,6 +172,22 @@ class AdviceSimulationTest {
             host.unit().stopManually();
             fixture.scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
             host.wipeData();
+        }
+
+        /** Starts host1 without a quorum, and waits until the operation has left the start to crash recovery. */
+        private void startWithoutQuorum() {
+            run(host1, "stop", Outcome.SUCCEEDED);
+            host2.unit().stopManually();
+            host3.unit().stopManually();
+            fixture.settle();
+            run(host1, "start", Outcome.UNKNOWN);
+            awaitCrashRecovery(host1);
+        }
+
+        private void awaitCrashRecovery(SimulatedHost host) {
+            Operations operations = host.agent().orElseThrow().operations();
+            fixture.await("the operation has ended", () -> operations.current().isEmpty());
+            fixture.settle();
         }
 
         private void changePeerUrl(SimulatedHost host) {
@@ -619,6 +638,181 @@ class AdviceSimulationTest {
             cluster.run(cluster.host1, "start", Outcome.UNKNOWN);
 
             assertFalse(cluster.suggestsStop(cluster.host1));
+
+            cluster.awaitCrashRecovery(cluster.host1);
+
+            assertTrue(cluster.suggestsStop(cluster.host1));
+        });
+    }
+
+    @Test
+    void memberIsStoppedDuringCrashRecovery_staysDownUntilAdviceIsFollowed() {
+        assertRepaired(3, cluster -> {
+            cluster.startWithoutQuorum();
+
+            cluster.host1.unit().stopManually();
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(10), "outlast the rescue timer");
+
+            assertTrue(cluster.host1.unit().isStopped());
+            assertTrue(commandsOf(cluster.run(cluster.host1, "diagnose", Outcome.SUCCEEDED))
+                    .contains("etcd-agentctl start"));
+        });
+    }
+
+    @Test
+    void memberIsKilledDuringCrashRecovery_isStartedAgain() {
+        assertRepaired(3, cluster -> {
+            cluster.host1.unit().setRestartPolicy(RestartPolicy.NO);
+            cluster.startWithoutQuorum();
+            int startCount = cluster.fixture.node(cluster.host1).startCount();
+
+            cluster.host1.unit().kill(Duration.ofHours(1));
+            cluster.fixture.settle();
+
+            assertEquals(startCount + 1, cluster.fixture.node(cluster.host1).startCount());
+        });
+    }
+
+    @Test
+    void memberIsStoppedDuringDefragmentation() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            cluster.fixture.submit(host, OperationRequest.of(OperationKind.DEFRAGMENT));
+            assertTrue(cluster.fixture.awaitPhase(host, Phase.VERIFY));
+            host.unit().stopManually();
+            cluster.awaitCrashRecovery(host);
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"DEFRAGMENT", "RESTART", "UPDATE_PEER_URL"})
+    void rolledBackMemberKeepsCrashingWithoutRestartPolicy(OperationKind kind) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            host.unit().setRestartPolicy(RestartPolicy.NO);
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            if (kind == OperationKind.UPDATE_PEER_URL) {
+                cluster.changePeerUrl(host);
+            }
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+            cluster.fixture.submit(host, OperationRequest.of(kind));
+            assertTrue(cluster.fixture.awaitPhase(host, Phase.VERIFY));
+            host.restoreDataImage(image);
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+        });
+    }
+
+    @Test
+    void oldClusterReturnsWithAlarmAndRebootLockOfRebuiltHost() {
+        assertRepaired(3, cluster -> {
+            cluster.fixture.submit(cluster.host1, OperationRequest.of(OperationKind.REBOOT_LOCK));
+            cluster.fixture.settle();
+            assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
+            cluster.fixture.settle();
+            cluster.split();
+        });
+    }
+
+    @Test
+    void memberAwaitsQuorumAndAgentHasNoMemberList() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.lose(cluster.host2, cluster.host3);
+            host.wipeDisk();
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+            host.restoreDataImage(image);
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+        });
+    }
+
+    @Test
+    void clusterIsRebuiltWhileJoinAwaitsQuorum() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.joinUntil(Phase.CATCH_UP);
+            cluster.lose(cluster.host1, cluster.host3);
+            cluster.host2.unit().stopManually();
+            host.restartAgent();
+            cluster.fixture.settle();
+            cluster.run(cluster.host2, REBUILD + " --override latest-data", Outcome.SUCCEEDED);
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+
+            assertEquals(
+                    OperationState.FAILED,
+                    host.checkpoints().lastOperation().orElseThrow().state());
+        });
+    }
+
+    @Test
+    void replacedHostReturns_itsDataIsDiscardedOnlyWithOverride() {
+        assertRepaired(3, cluster -> {
+            cluster.lose(cluster.host3);
+            cluster.repair();
+            cluster.inventory.setLost(cluster.host3, false);
+            cluster.host3.powerOn();
+            cluster.fixture.settle();
+
+            cluster.run(cluster.host3, "recover --yes", Outcome.REFUSED);
+            cluster.repair();
+
+            assertEquals(
+                    4, cluster.fixture.etcd.servingClusters().get(0).hosts().size());
+        });
+    }
+
+    @Test
+    void retryOfCrashRecoveryFails_memberIsNotTreatedAsStoppedExternally() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            host.unit().setRestartPolicy(RestartPolicy.NO);
+            cluster.fixture.submit(
+                    host, OperationRequest.of(OperationKind.RESTART).withSettleSeconds(120.0));
+            assertTrue(cluster.fixture.awaitPhase(host, Phase.VERIFY));
+            host.crash(Duration.ofSeconds(1));
+            cluster.fixture.settle();
+
+            host.unit().setStartsDenied(true);
+            host.unit().kill(Duration.ofHours(1));
+            cluster.fixture.settle();
+            host.unit().setStartsDenied(false);
+
+            cluster.fixture.await("etcd is running again", cluster.fixture.node(host)::isReady);
+        });
+    }
+
+    @Test
+    void discardedClusterDoesNotKnowTheOtherOne() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host3;
+            cluster.run(host, "leave", Outcome.SUCCEEDED);
+            host.changeSettings(settings -> NodeSettings.of(host.name(), List.of(host.name())));
+            host.wipeDisk();
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+            host.unit().startManually();
+            cluster.fixture.settle();
+            assertEquals(2, cluster.fixture.etcd.servingClusters().size());
+        });
+    }
+
+    @Test
+    void rebuildDidNotExpectToLoseWrites_newerDataIsDiscardedOnlyWithOverride() {
+        assertRepaired(2, cluster -> {
+            cluster.fixture.clients.stop();
+            cluster.fixture.settle();
+            SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            cluster.host2.unit().stopManually();
+            cluster.fixture.settle();
+            cluster.host1.restoreDiskImage(image);
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+            cluster.fixture.settle();
+            cluster.run(cluster.host1, "rebuild", Outcome.SUCCEEDED);
+            cluster.fixture.settle();
+
+            cluster.run(cluster.host2, "recover --yes", Outcome.REFUSED);
         });
     }
 
