@@ -311,6 +311,11 @@ final class ClearAlarmIT {
             agent.restart();
             agent.awaitReady();
         }
+        // If an agent cannot revoke its lease in time, its report remains until the lease expires.
+        Await.until(
+                "only the first agent's report remains",
+                TIMEOUT,
+                () -> etcdctl().keys(keys.prefix() + "/disk-space/").size() == 1);
 
         OperationView firstResult = clear(agents.get(0));
 
