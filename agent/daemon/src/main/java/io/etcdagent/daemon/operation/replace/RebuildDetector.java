@@ -72,7 +72,7 @@ final class RebuildDetector {
     /**
      * Returns why the local data is unusable in the given cluster, even if it is intact. A cluster without a
      * {@link RebuildRecord} may have been restored manually from an old snapshot, so an operator must still accept the
-     * loss of the local data. So must the loss of newer local data that the rebuild did not expect, for example because
+     * loss of the local data. The same applies to newer local data that the rebuild did not expect, for example because
      * the disk of its source had been rolled back.
      */
     FailureCause failureCause(ClusterView cluster) {
@@ -85,7 +85,7 @@ final class RebuildDetector {
                     "restored manually");
         }
         Optional<String> warning = newerDataWarning(cluster);
-        if (warning.isPresent() && record.filter(RebuildRecord::lossAccepted).isEmpty()) {
+        if (warning.isPresent() && record.filter(RebuildRecord::isLossless).isPresent()) {
             return operatorDecision(
                     "This node's data is newer than the source of cluster " + clusterId
                             + ", whose rebuild was not expected to lose any writes.",

@@ -365,7 +365,10 @@ final class RebuildOperation extends Operation {
                 || GateId.findAll(run.checkpoint().overrides()).stream()
                         .anyMatch(RebuildGates.WRITE_LOSS_GATES::contains);
         RebuildRecord record = new RebuildRecord(
-                run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex(), lossAccepted);
+                run.node().cluster().hex(),
+                manifest.sourceRevision(),
+                manifest.sourceIndex(),
+                lossAccepted ? null : true);
         try {
             localEtcd
                     .connection()

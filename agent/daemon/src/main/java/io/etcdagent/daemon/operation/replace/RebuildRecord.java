@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.coordination.FieldRules.require;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.coordination.FieldRules;
 import io.etcdagent.daemon.coordination.ValueFormat;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Describes the source of a rebuild. Stored in the new cluster, so that a joining node can determine whether its local
@@ -15,14 +16,23 @@ import io.etcdagent.daemon.coordination.ValueFormat;
  * @param revision the revision of the source before the bump
  * @param index the last Raft index of the old cluster that the source covered, or 0 if the source came from another
  *     cluster
- * @param lossAccepted whether the operator accepted a loss of writes, by restoring a backup or overriding a gate
+ * @param lossless true if the operator accepted no loss of writes, neither by restoring a backup nor by overriding a
+ *     gate. Otherwise absent, so that version 0.1.0 can read the record
  */
 @Json
-public record RebuildRecord(String clusterId, long revision, long index, boolean lossAccepted) {
+public record RebuildRecord(
+        String clusterId,
+        long revision,
+        long index,
+        @Nullable Boolean lossless) {
 
     public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.strict(RebuildRecord.class, (record, name) -> {
         require("clusterId", FieldRules.isHexId(record.clusterId()));
         require("revision", record.revision() >= 0);
         require("index", record.index() >= 0);
     });
+
+    boolean isLossless() {
+        return Boolean.TRUE.equals(lossless);
+    }
 }
