@@ -63,8 +63,13 @@ final class CrashRecovery {
     /** How long one pass waits for the start gates, not counting the settle time. Ends between two start attempts. */
     private static final Duration PASS_TIMEOUT = MemberStart.START_RETRY_DELAY.plusSeconds(3);
 
-    /** The pause after a pass in which etcd kept exiting. A recovery is refused while a start is in progress. */
+    /**
+     * The pause after a pass in which etcd kept exiting because of its data. A recovery is refused while a start is
+     * in progress. Other failures are retried without a pause, so that etcd starts as soon as the cause is fixed.
+     */
     private static final Duration START_BACKOFF = Duration.ofSeconds(30);
+
+    private static final Duration DIAGNOSIS_INTERVAL = Duration.ofMinutes(2);
 
     /** How long a hook's state may be unreadable before etcd is started, even if the hook is still running. */
     private static final Duration HOOK_STATE_TIMEOUT = Duration.ofSeconds(30);
@@ -114,6 +119,7 @@ final class CrashRecovery {
 
     private @Nullable Deadline hookStateDeadline;
     private @Nullable Backoff backoff;
+    private @Nullable Deadline nextDiagnosis;
 
     /**
      * The operation for which this process has started etcd and has seen a new invocation running. Cleared when etcd
@@ -201,14 +207,27 @@ final class CrashRecovery {
         try {
             PendingWork pending = resolve(new RecoveryState(node, running, record), latest);
             boolean exited = pending instanceof PendingWork.MemberUnhealthy && hasUnitFailed();
-            backoff = exited ? new Backoff(latest, time.after(START_BACKOFF), pending) : null;
+            backoff = null;
             if (exited) {
                 startedOperationId = null;
+                if (needsRecovery()) {
+                    backoff = new Backoff(latest, time.after(START_BACKOFF), pending);
+                }
             }
             return pending;
         } catch (OperationStoreException e) {
             return new PendingWork.Cleanup(e.notice());
         }
+    }
+
+    /** Returns whether the failed member must be replaced. A diagnosis reads the WAL, so its rate is limited. */
+    private boolean needsRecovery() {
+        if (nextDiagnosis != null && !nextDiagnosis.isExpired()) {
+            return false;
+        }
+        boolean recommended = lifecycle.isRecoveryRecommended();
+        nextDiagnosis = recommended ? null : time.after(DIAGNOSIS_INTERVAL);
+        return recommended;
     }
 
     /** Ends the operation of a removed member, which can never become healthy. A recovery takes over its record. */

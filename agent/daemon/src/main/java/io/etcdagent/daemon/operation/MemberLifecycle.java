@@ -8,6 +8,7 @@ import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -68,6 +69,12 @@ public final class MemberLifecycle {
         return !cluster.isListStale()
                 && !cluster.servingVoters().isEmpty()
                 && configured.findIn(cluster.members().orElseThrow()) instanceof ConfiguredMember.Membership.Removed;
+    }
+
+    /** Returns whether a diagnosis recommends replacing the local member. May read the whole WAL. */
+    boolean isRecoveryRecommended() {
+        return localEtcd.diagnose(observer.observe()).findings().stream()
+                .anyMatch(finding -> finding.recovery() == RecoveryAdvice.RECOMMENDED);
     }
 
     public SafeStop newStop(OperationRun run, OperationGates gates) {
