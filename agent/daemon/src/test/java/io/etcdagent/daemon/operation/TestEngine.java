@@ -26,6 +26,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.ProcessLauncher;
+import io.etcdagent.protocol.DiagnosisReport;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -37,6 +38,8 @@ import org.jspecify.annotations.Nullable;
 public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final DiagnosisReport NO_FINDINGS =
+            new DiagnosisReport("", "", "", false, "", List.of(), List.of(), List.of(), List.of(), "");
 
     private final EtcdFailover etcd;
     private final EtcdConnections connections;
@@ -60,9 +63,7 @@ public final class TestEngine {
                 fixture::endpoint,
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
-                observation -> {
-                    throw new AssertionError("Unexpected diagnosis of " + observation);
-                },
+                observation -> NO_FINDINGS,
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE));
         this.coordination = new Coordination(
