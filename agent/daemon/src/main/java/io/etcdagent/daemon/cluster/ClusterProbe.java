@@ -103,6 +103,10 @@ public final class ClusterProbe {
             return new ProbeTarget(Optional.of(member.id()), member.clientUrls());
         }
 
+        private static ProbeTarget anyMemberAt(URI endpoint) {
+            return new ProbeTarget(Optional.empty(), List.of(endpoint));
+        }
+
         private ProbeResponse findResponse(Map<ProbeTarget, ProbeResponse> responses) {
             return responses.getOrDefault(this, noResponse(Optional.of("not probed")));
         }
@@ -287,6 +291,7 @@ public final class ClusterProbe {
         ProbeResponse localResponse = localTarget.findResponse(responses);
         localResponse.status().map(MemberStatus::memberId).ifPresent(cache::updateLocalId);
 
+        queryReplacements(responses, deadline);
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
         Optional<MemberList> list = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
         // Query any members that were added since the list was cached.
@@ -356,7 +361,7 @@ public final class ClusterProbe {
     }
 
     private ProbeTarget localTarget() {
-        return new ProbeTarget(Optional.empty(), List.of(localEndpoint));
+        return ProbeTarget.anyMemberAt(localEndpoint);
     }
 
     private ProbeTarget targetFor(Member member) {
@@ -446,13 +451,34 @@ public final class ClusterProbe {
         return confirmed.equals(Set.of(list));
     }
 
+    /**
+     * Queries the members that respond in place of the listed ones, unless a listed member has confirmed a list. All
+     * listed members may have been replaced while this host was down, or since its disk image was taken.
+     */
+    private void queryReplacements(Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
+            throws InterruptedException {
+        if (responses.values().stream()
+                .anyMatch(response -> response.confirmedList().isPresent())) {
+            return;
+        }
+        Map<ProbeTarget, ProbeResponse> replacements = new LinkedHashMap<>();
+        queryAll(
+                responses.values().stream()
+                        .flatMap(response -> response.misdirected().stream())
+                        .map(ProbeTarget::anyMemberAt),
+                replacements,
+                deadline);
+        replacements.forEach((target, response) -> {
+            if (response.confirmedList().map(MemberList::clusterId).equals(cache.clusterId())) {
+                responses.putIfAbsent(target, response);
+            }
+        });
+    }
+
     /** Fetches the member list from the bootstrap peers, and derives the local member ID from it. */
     private Optional<MemberList> queryBootstrapPeers(Deadline deadline) throws InterruptedException {
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(
-                bootstrapPeers.clientUrls().stream().map(url -> new ProbeTarget(Optional.empty(), List.of(url))),
-                responses,
-                deadline);
+        queryAll(bootstrapPeers.clientUrls().stream().map(ProbeTarget::anyMemberAt), responses, deadline);
         Optional<MemberList> confirmedList = responses.values().stream()
                 .map(ProbeResponse::confirmedList)
                 .flatMap(Optional::stream)
