@@ -190,7 +190,7 @@ public final class HealthApi implements AgentApi.Health {
         }
         if (disruption != null && !disruption.kind().needsExplicitStart()) {
             steps.add(new NextStep("If the operation does not finish", "etcd-agentctl unlock"));
-        } else if (disruption != null && isHostUnreachable(disruption)) {
+        } else if (disruption != null && mayHostBeLost(disruption)) {
             steps.add(new NextStep("If " + disruption.host() + " is permanently lost", "etcd-agentctl unlock")
                     .onlyIf(NextStep.Condition.HOST_LOST));
         }
@@ -201,14 +201,16 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     /**
-     * Returns whether the cluster has a quorum and the record's host is unreachable (not just refusing connections).
+     * Returns whether the cluster has a quorum and the record's host may be lost: it is unreachable (not just refusing
+     * connections), or it is no longer probed because its member was removed.
      */
-    private boolean isHostUnreachable(DisruptionView disruption) {
+    private boolean mayHostBeLost(DisruptionView disruption) {
         ClusterView cluster = monitor.latest().cluster();
         return !cluster.servingVoters().isEmpty()
                 && cluster.observations().stream()
-                        .anyMatch(observation -> observation.member().id().hex().equals(disruption.memberId())
-                                && observation.liveness() == Liveness.UNKNOWN);
+                        .noneMatch(
+                                observation -> observation.member().id().hex().equals(disruption.memberId())
+                                        && observation.liveness() != Liveness.UNKNOWN);
     }
 
     @Override
