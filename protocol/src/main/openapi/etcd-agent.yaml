@@ -963,7 +963,7 @@ components:
     Condition:
       description: |
         A precondition of a step that the agent cannot verify.
-        - host-lost: the host of a member that does not respond is permanently lost.
+        - host-lost: the host of a member that does not respond is permanently lost, or was reinstalled.
         - quorum-lost: too few voters can be started with their data to restore the quorum.
         - loss-accepted: the operator accepts that acknowledged writes are lost.
         - other: the step is optional, or depends on a fact or an intention that only its purpose describes.

@@ -33,7 +33,7 @@ public record NextStep(
      * A precondition of a step that the agent cannot verify. The step's {@code purpose} describes it to the operator.
      */
     public enum Condition implements WireEnum {
-        /** The host of an unreachable member is permanently lost. */
+        /** The host of an unreachable member is permanently lost, or was reinstalled. */
         HOST_LOST,
         /** The voters that still have their data cannot form a quorum. */
         QUORUM_LOST,

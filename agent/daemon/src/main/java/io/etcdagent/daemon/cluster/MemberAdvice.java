@@ -76,15 +76,18 @@ public final class MemberAdvice {
         if (!cluster.connectivity().absent().containsKey(member.id())) {
             return List.of();
         }
-
-        return List.of(
-                new NextStep(
-                                "To replace " + member.name() + " if its host is permanently lost",
-                                joinCommand(cluster.servingVoters()) + " --replace " + argument(cluster, member))
-                        .on(Scope.NEW_HOST)
-                        .onlyIf(Condition.HOST_LOST),
-                new NextStep("To remove " + member.name() + " without a replacement", removeCommand(cluster, member))
-                        .onlyIf(Condition.HOST_LOST));
+        String replace = joinCommand(cluster.servingVoters()) + " --replace " + argument(cluster, member);
+        List<NextStep> steps = new ArrayList<>();
+        if (cluster.liveness(member) == Liveness.DEAD) {
+            // The host is up. If it was reinstalled, its own agent may not know this cluster.
+            steps.add(new NextStep("To replace " + member.name() + " if its host was reinstalled", replace)
+                    .on(member.hostName()));
+        }
+        steps.add(new NextStep("To replace " + member.name() + " if its host is permanently lost", replace)
+                .on(Scope.NEW_HOST));
+        steps.add(
+                new NextStep("To remove " + member.name() + " without a replacement", removeCommand(cluster, member)));
+        return steps.stream().map(step -> step.onlyIf(Condition.HOST_LOST)).toList();
     }
 
     /**

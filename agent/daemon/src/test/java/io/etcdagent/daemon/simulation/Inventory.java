@@ -65,6 +65,10 @@ final class Inventory {
         diskReplacements.put(host.name(), time);
     }
 
+    boolean wasDiskReplaced(String name) {
+        return diskReplacements.containsKey(name);
+    }
+
     boolean wasDiskReplacedSince(String name, Instant time) {
         return diskReplacements.getOrDefault(name, Instant.MIN).isAfter(time);
     }

@@ -113,13 +113,19 @@ final class SimulatedOperator {
             } else if (complete && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_COST)) {
                 // A host that is no longer a member does not keep the cluster from being healthy.
                 return;
-            } else if (pauses >= (inventory.hasLostHost() ? PAUSES.size() : PAUSES_WITHOUT_LOST_HOST)) {
+            } else if (pauses >= maxPauses()) {
                 throw deadEnd("no step makes progress");
             } else {
                 log("waits for " + PAUSES.get(pauses));
                 scheduler.sleep(PAUSES.get(pauses++), "wait for a change");
             }
         }
+    }
+
+    private int maxPauses() {
+        return inventory.hosts().stream().map(SimulatedHost::name).anyMatch(this::isLostOrReinstalled)
+                ? PAUSES.size()
+                : PAUSES_WITHOUT_LOST_HOST;
     }
 
     /** Returns the number of commands that may have changed something. */
@@ -197,6 +203,8 @@ final class SimulatedOperator {
                                 .takeWhile(next -> next.source().equals(task.source())
                                         && next.condition().equals(task.condition())
                                         && task.condition().isPresent())
+                                // Several hosts may have printed the same list.
+                                .takeWhile(next -> !next.equals(task))
                                 .map(Task::confirmed)
                                 .toList()
                         : toTasks(host.get(), output.steps(), 0);
@@ -262,6 +270,17 @@ final class SimulatedOperator {
                 .orElse(true);
     }
 
+    /** A host counts as reinstalled if its disk was replaced and its agent has not identified a member since. */
+    private boolean isLostOrReinstalled(String name) {
+        return inventory.isLost(name)
+                || (inventory.wasDiskReplaced(name)
+                        && inventory
+                                .find(name)
+                                .map(reports::get)
+                                .filter(report -> report.node().memberId() == null)
+                                .isPresent());
+    }
+
     /** Returns whether the host of the member or operation named in the command is lost. */
     private boolean isSubjectLost(Task task) {
         Command command = commands(task).get(0);
@@ -280,7 +299,7 @@ final class SimulatedOperator {
                     .filter(member ->
                             member.id().equals(subject) || member.name().equals(subject))
                     .map(MemberHealth::name)
-                    .anyMatch(inventory::isLost);
+                    .anyMatch(this::isLostOrReinstalled);
         }
         return inventory.hasLostHost();
     }
