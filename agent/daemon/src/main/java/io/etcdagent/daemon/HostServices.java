@@ -102,6 +102,7 @@ final class HostServices implements AgentCore.Extension {
                     health.refreshOrUnknown();
                 },
                 health::refreshOrUnknown,
+                rollbacks::highWaterMark,
                 time);
         newConnections = new NewConnectionProbe(
                 host.connections(),

@@ -266,6 +266,20 @@ public record ClusterView(
                 .findFirst();
     }
 
+    /**
+     * Returns the only live cluster, if it has this cluster's ID but other members. Either one may be a fork of the
+     * other.
+     */
+    public Optional<OtherCluster> liveFork() {
+        if (isSplit()) {
+            return Optional.empty();
+        }
+        return otherClusters.stream()
+                .filter(other ->
+                        other.members().clusterId().equals(members.orElseThrow().clusterId()))
+                .findFirst();
+    }
+
     /** Returns the members whose client port fails the TLS handshake, in member list order. */
     public Map<Member, TlsFailure> clientTlsFailures() {
         Map<Member, TlsFailure> failures = new LinkedHashMap<>();

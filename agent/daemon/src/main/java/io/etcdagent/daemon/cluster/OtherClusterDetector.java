@@ -1,7 +1,9 @@
 package io.etcdagent.daemon.cluster;
 
+import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -11,6 +13,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -35,6 +38,7 @@ import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -69,6 +73,7 @@ public final class OtherClusterDetector implements AutoCloseable {
     private final Supplier<ClusterView> cluster;
     private final Consumer<MemberList> switchCluster;
     private final Supplier<HealthObservation> observer;
+    private final Function<ClusterId, HighWaterMark> highWaterMark;
     private final Loop loop;
     private final Time time;
 
@@ -94,6 +99,7 @@ public final class OtherClusterDetector implements AutoCloseable {
      * @param cluster supplies the latest view of this node's cluster
      * @param switchCluster switches the agent to another cluster, and blocks until that cluster has been checked
      * @param observer runs a new health check
+     * @param highWaterMark returns the highest log position that this agent has recorded for a cluster
      */
     public OtherClusterDetector(
             EtcdConnections connections,
@@ -101,6 +107,7 @@ public final class OtherClusterDetector implements AutoCloseable {
             Supplier<ClusterView> cluster,
             Consumer<MemberList> switchCluster,
             Supplier<HealthObservation> observer,
+            Function<ClusterId, HighWaterMark> highWaterMark,
             Time time) {
         this.connections = connections;
         this.configuredPeers = List.copyOf(peers);
@@ -108,6 +115,7 @@ public final class OtherClusterDetector implements AutoCloseable {
         this.cluster = cluster;
         this.switchCluster = switchCluster;
         this.observer = observer;
+        this.highWaterMark = highWaterMark;
         this.time = time;
         this.loop = new Loop("other-clusters", this::poll, time);
     }
@@ -166,6 +174,25 @@ public final class OtherClusterDetector implements AutoCloseable {
         search(view, urls).forEach(otherCluster -> others.put(otherCluster.endpoint(), otherCluster.members()));
         suspectEndpoints = Set.copyOf(others.keySet());
         return others;
+    }
+
+    /**
+     * Returns the clusters that a rebuild would compete with. An agent without a member list cannot tell which cluster
+     * is its own, so every live cluster at a configured peer counts.
+     */
+    public Map<URI, MemberList> findCompetingClusters() {
+        if (cluster.get().members().isPresent()) {
+            return scan();
+        }
+        Map<URI, MemberList> clusters = new TreeMap<>();
+        for (URI url : configuredPeers) {
+            try {
+                clusters.put(url, fetchConfirmedList(url));
+            } catch (EtcdException e) {
+                log.debug("No live cluster found at {}: {}", url, e.getMessage());
+            }
+        }
+        return clusters;
     }
 
     /** Returns the view with any other live clusters added. Makes no requests unless another cluster is suspected. */
@@ -321,43 +348,64 @@ public final class OtherClusterDetector implements AutoCloseable {
                 .filter(host -> !localHosts.contains(host))
                 .distinct()
                 .toList();
-        return Optional.of(new Conflict(
-                cause,
-                List.of(
-                        NextStep.manual(
-                                "If a host has left this cluster permanently, remove it from ETCD_INITIAL_CLUSTER and restart etcd-agent"),
-                        new NextStep(
-                                        "Otherwise, decide which cluster to discard. To discard the other one and lose its writes",
-                                        "systemctl stop " + ShellWords.quote(unit))
-                                .on(otherHosts)
-                                .onlyIf(Condition.LOSS_ACCEPTED),
-                        discardStep(view, unit).on(otherHosts),
-                        new NextStep("To see how to discard this cluster instead", "etcd-agentctl health")
-                                .on(otherHosts.stream().limit(1).toList())
-                                .optional())));
+        List<NextStep> steps = new ArrayList<>();
+        steps.add(
+                NextStep.manual(
+                        "If a host has left this cluster permanently, remove it from ETCD_INITIAL_CLUSTER and restart etcd-agent"));
+        steps.add(new NextStep(
+                        "Otherwise, decide which cluster to discard. To discard the other one and lose its writes",
+                        "systemctl stop " + ShellWords.quote(unit))
+                .on(otherHosts)
+                .onlyIf(Condition.LOSS_ACCEPTED));
+        steps.addAll(discardSteps(view, otherHosts, unit));
+        steps.add(new NextStep("To see how to discard this cluster instead", "etcd-agentctl health")
+                .on(otherHosts.stream().limit(1).toList())
+                .optional());
+        return Optional.of(new Conflict(cause, List.copyOf(steps)));
     }
 
     /**
-     * Returns the step that moves a host of the other cluster to this one. A recovery finds this cluster only through
-     * addresses that the host knows, so a join with an explicit endpoint is needed if the clusters share no host.
+     * Returns the steps that move the hosts of the other cluster to this one. A recovery finds this cluster only
+     * through members that the host knows, so a join with an explicit endpoint is needed if the clusters share none.
      */
-    private static NextStep discardStep(ClusterView view, String unit) {
+    private static List<NextStep> discardSteps(ClusterView view, List<String> hosts, String unit) {
         String purpose = "Then, one host at a time";
-        List<String> listedHosts = view.members().orElseThrow().members().stream()
-                .map(Member::hostName)
-                .toList();
-        boolean sharesHost = view.otherClusters().stream()
-                .flatMap(other -> other.members().members().stream())
-                .map(Member::hostName)
-                .anyMatch(listedHosts::contains);
-        if (sharesHost || view.servingVoters().isEmpty()) {
-            return rejoinStep(purpose, unit);
+        MemberList currentList = view.members().orElseThrow();
+        boolean sharesMember = view.otherClusters().stream()
+                .anyMatch(other -> isRebuiltFrom(other.members().members(), currentList));
+        if (sharesMember || view.servingVoters().isEmpty()) {
+            return List.of(rejoinStep(purpose, unit).on(hosts));
         }
-        return new NextStep(
-                        purpose,
-                        MemberAdvice.joinCommand(view.servingVoters())
-                                + " --yes --override no-client-data --reason 'two clusters'")
-                .onlyIf(Condition.LOSS_ACCEPTED);
+        String join = MemberAdvice.joinCommand(view.servingVoters())
+                + " --yes --override no-client-data --reason 'two clusters'";
+        List<NextStep> steps = new ArrayList<>();
+        List<String> unlistedHosts = new ArrayList<>();
+        for (String host : hosts) {
+            findFormerMember(view, host)
+                    .ifPresentOrElse(
+                            member -> steps.add(new NextStep(
+                                            "Then, to replace the former member " + member.label(),
+                                            join + " --replace " + member.id().hex())
+                                    .on(host)),
+                            () -> unlistedHosts.add(host));
+        }
+        if (!unlistedHosts.isEmpty()) {
+            steps.add(new NextStep(purpose, join).on(unlistedHosts));
+        }
+        return steps.stream().map(step -> step.onlyIf(Condition.LOSS_ACCEPTED)).toList();
+    }
+
+    /** Returns the unavailable member that has the same name and peer address as the other cluster's on that host. */
+    private static Optional<Member> findFormerMember(ClusterView view, String host) {
+        List<String> addresses = view.otherClusters().stream()
+                .flatMap(other -> other.members().members().stream())
+                .filter(member -> member.hostName().equals(host))
+                .flatMap(member -> member.peerUrls().stream().map(UrlHost::of))
+                .toList();
+        return view.members().orElseThrow().members().stream()
+                .filter(member -> member.hostName().equals(host) && !view.isServing(member))
+                .filter(member -> member.peerUrls().stream().map(UrlHost::of).anyMatch(addresses::contains))
+                .findFirst();
     }
 
     /**
@@ -409,18 +457,24 @@ public final class OtherClusterDetector implements AutoCloseable {
 
     /**
      * Returns the rebuilt cluster, if this node's cluster has no quorum and exactly one cluster was rebuilt from it.
+     * A cluster with the same ID qualifies too: the local member may be a fork, which lists none of its members.
      */
     public Optional<MemberList> findRebuiltCluster() {
         ClusterView view = observer.get().cluster();
         if (!view.isListStale()) {
             return Optional.empty();
         }
+        Optional<ClusterId> currentId = view.members().map(MemberList::clusterId);
         List<MemberList> candidates = scan().values().stream()
-                .filter(otherCluster -> isRebuiltFrom(knownMembers.values(), otherCluster))
+                .filter(otherCluster -> isRebuiltFrom(knownMembers.values(), otherCluster)
+                        || currentId.equals(Optional.of(otherCluster.clusterId())))
                 .toList();
-        return candidates.stream().map(MemberList::clusterId).distinct().count() == 1
-                ? Optional.of(candidates.get(0))
-                : Optional.empty();
+        // Forks share their ID, so only the member lists tell them apart.
+        long clusterCount = candidates.stream()
+                .map(list -> currentId.equals(Optional.of(list.clusterId())) ? list : list.clusterId())
+                .distinct()
+                .count();
+        return clusterCount == 1 ? Optional.of(candidates.get(0)) : Optional.empty();
     }
 
     /**
@@ -458,7 +512,7 @@ public final class OtherClusterDetector implements AutoCloseable {
             alarmsFailure = Optional.of(e.getMessage());
         }
         ClusterView view = cluster.get();
-        return ClusterView.builder()
+        ClusterView preview = ClusterView.builder()
                 .members(Optional.of(otherCluster))
                 .localId(view.localId())
                 .observations(observations)
@@ -466,6 +520,24 @@ public final class OtherClusterDetector implements AutoCloseable {
                 .alarmsFailure(alarmsFailure)
                 .observedAtNanos(view.observedAtNanos())
                 .build();
+        return view.servingVoters().isEmpty()
+                ? preview.toBuilder().dataLoss(findLostWrites(preview)).build()
+                : preview;
+    }
+
+    /**
+     * Compares a fork with this agent's marks. After a switch, the agent would report the difference to all agents of
+     * the fork, even if the operation that has switched is then refused.
+     */
+    private DataLoss findLostWrites(ClusterView preview) {
+        long reachedIndex =
+                highWaterMark.apply(preview.members().orElseThrow().clusterId()).index();
+        if (preview.servingVoters().isEmpty() || Long.compareUnsigned(preview.maxCommitIndex(), reachedIndex) >= 0) {
+            return DataLoss.NONE;
+        }
+        String message = "The live cluster lacks acknowledged writes: it is at index " + preview.maxCommitIndex()
+                + ", but this node's cluster had reached index " + Long.toUnsignedString(reachedIndex) + ".";
+        return new DataLoss(Map.of(), Map.of(), Optional.of(message), List.of());
     }
 
     private MemberObservation observe(Member member, ClusterId clusterId) {

@@ -368,6 +368,10 @@ public final class JoinGates {
         if (unhealthy.isEmpty()) {
             return pass("Healthy: " + labels(others.voters()) + ".");
         }
+        Optional<GateResult> lostWrites = others.checkLostWrites();
+        if (lostWrites.isPresent()) {
+            return lostWrites.get();
+        }
         Member first = unhealthy.get(0);
         NextStep hostLostStep = context.replace().isEmpty() && unhealthy.size() == 1
                 ? context.replaceStep("To replace it with this host", first)

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.gates;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.MemberAdvice;
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -54,6 +55,17 @@ record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView c
         return unhealthy.isEmpty()
                 ? GateMessages.CHECK_HEALTH
                 : GateMessages.runOn(unhealthy, "etcd-agentctl diagnose");
+    }
+
+    /**
+     * Fails if the cluster has lost writes, which makes all of its members unhealthy. The other agents may not know of
+     * the loss, so the steps are for this host.
+     */
+    Optional<GateResult> checkLostWrites() {
+        return cluster.dataLoss()
+                .cluster()
+                .map(loss -> GateResult.fail(
+                        loss, NextStep.diagnose(), RollbackDetector.acceptStep("To continue without the lost writes")));
     }
 
     /** Returns the diagnosis step, followed by the steps for the voters whose host may be permanently lost. */

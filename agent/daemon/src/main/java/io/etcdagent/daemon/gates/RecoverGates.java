@@ -297,7 +297,10 @@ public final class RecoverGates {
                             .on(voters.get(0).hostName())
                             .onlyIf(Condition.QUORUM_LOST));
         }
-        return fail(others.describeQuorum() + " " + others.describeUnhealthyVoters(), others.repairUnhealthyVoters());
+        return others.checkLostWrites()
+                .orElseGet(() -> fail(
+                        others.describeQuorum() + " " + others.describeUnhealthyVoters(),
+                        others.repairUnhealthyVoters()));
     }
 
     /**

@@ -184,6 +184,7 @@ class OtherClusterDetectorTest {
                 fixture::cluster,
                 switchedClusters::add,
                 fixture::observation,
+                id -> RollbackDetector.HighWaterMark.NONE,
                 new FakeTime(System::nanoTime));
     }
 }

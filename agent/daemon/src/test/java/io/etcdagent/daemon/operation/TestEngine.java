@@ -117,7 +117,13 @@ public final class TestEngine {
         EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
         GateCheck gates = new GateCheck(localEtcd, observer, coordination);
         OtherClusterDetector otherClusters = new OtherClusterDetector(
-                connections, List.of(), observer::observeCluster, members -> {}, observer::observe, time);
+                connections,
+                List.of(),
+                observer::observeCluster,
+                members -> {},
+                observer::observe,
+                id -> HighWaterMark.NONE,
+                time);
         MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
         RestoredData restoredData =
                 new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of(), new ProcessLauncher());

@@ -247,7 +247,10 @@ final class JoinGateCheck implements OperationGates {
                 .observations(preview.observations().stream()
                         .map(observation -> withLiveness(observation, host.configuredMember()))
                         .toList())
-                .dataLoss(isCurrentCluster ? currentCluster.dataLoss() : ClusterView.DataLoss.NONE)
+                .dataLoss(
+                        isCurrentCluster && preview.dataLoss().cluster().isEmpty()
+                                ? currentCluster.dataLoss()
+                                : preview.dataLoss())
                 .build();
     }
 

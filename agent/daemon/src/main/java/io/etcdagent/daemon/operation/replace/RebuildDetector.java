@@ -77,6 +77,13 @@ final class RebuildDetector {
      */
     FailureCause failureCause(ClusterView cluster) {
         String clusterId = cluster.members().orElseThrow().clusterId().hex();
+        boolean hasData = restoredData.localClusterId().isPresent()
+                || restoredData.source(Optional.empty()).isReadable();
+        if (hasData && !hasDataOfOtherCluster(cluster)) {
+            return operatorDecision(
+                    "Cluster " + clusterId + " may be a fork that lacks writes that exist on this node.",
+                    "writes discarded");
+        }
         Optional<RebuildRecord> record = readRecord(cluster);
         if (record.isEmpty() && hasDataOfOtherCluster(cluster)) {
             return operatorDecision(
@@ -116,11 +123,11 @@ final class RebuildDetector {
     /** Returns a warning if the local data is or may be newer than the source of the rebuild. */
     Optional<String> newerDataWarning(ClusterView cluster) {
         DataSource localData = restoredData.source(Optional.empty());
-        if (!localData.isReadable() || !hasDataOfOtherCluster(cluster)) {
+        if (!localData.isReadable()) {
             return Optional.empty();
         }
         Optional<RebuildRecord> record = readRecord(cluster);
-        if (record.isEmpty()) {
+        if (record.isEmpty() || !hasDataOfOtherCluster(cluster)) {
             return Optional.of("Cannot determine whether this node's old data (revision " + localData.revision()
                     + ") has writes that the cluster lacks. Keep the old data.");
         }

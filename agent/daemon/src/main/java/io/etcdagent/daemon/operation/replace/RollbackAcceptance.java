@@ -71,7 +71,8 @@ public record RollbackAcceptance(
         ClusterView cluster = observer.observeCluster();
         MemberList restoredCluster = selectRestoredCluster(
                 cluster, force, localEtcd.unit().manualCommands().unit());
-        boolean hasNewId = cluster.clusterMismatch().isPresent();
+        MemberList currentCluster = cluster.members().orElseThrow();
+        boolean isOtherCluster = !restoredCluster.equals(currentCluster);
         try {
             Map<Member, EtcdConnection> voterConnections = connectToServingVoters(restoredCluster, cluster);
             if (voterConnections.size() < restoredCluster.quorum()) {
@@ -83,21 +84,26 @@ public record RollbackAcceptance(
             long revision = etcd.revision(TIMEOUT);
             requireSameData(voterConnections, revision, force);
             // The agents already ignore a rollout from another cluster.
-            Optional<String> abortedRolloutId = hasNewId ? Optional.empty() : rollouts.abortActive(requestedBy, reason);
+            Optional<String> abortedRolloutId =
+                    isOtherCluster ? Optional.empty() : rollouts.abortActive(requestedBy, reason);
             Acceptance acceptance = new Acceptance(
                     nextGeneration(etcd),
                     restoredCluster.clusterId().hex(),
-                    cluster.members().orElseThrow().clusterId().hex(),
+                    currentCluster.clusterId().hex(),
                     voterConnections.keySet().stream()
                             .map(member -> member.id().hex())
                             .toList(),
                     requestedBy,
                     reason);
             etcd.commit(Transaction.begin().put(detector.acceptanceKey(), VersionedJson.write(acceptance)), TIMEOUT);
-            if (hasNewId) {
+            if (isOtherCluster) {
                 otherClusters.switchTo(restoredCluster);
             }
             detector.apply(acceptance);
+            if (isOtherCluster && cluster.liveFork().isPresent()) {
+                // The rollouts of a fork are accessible only after the switch.
+                abortedRolloutId = rollouts.abortActive(requestedBy, reason);
+            }
             return AcceptedRollback.of(
                     acceptance.clusterId(),
                     revision,
@@ -114,7 +120,8 @@ public record RollbackAcceptance(
     /** Returns the cluster to accept. It must be the only running cluster and consistent with the local etcd. */
     static MemberList selectRestoredCluster(ClusterView cluster, boolean force, String unit)
             throws RequestRefusedException {
-        Optional<OtherCluster> replacement = cluster.replacementCluster();
+        // The marks of this agent also apply to a fork, so the host cannot join it until the loss is accepted.
+        Optional<OtherCluster> replacement = cluster.replacementCluster().or(cluster::liveFork);
         Optional<OtherClusterDetector.Conflict> conflict = OtherClusterDetector.findConflict(cluster, unit);
         if (replacement.isEmpty() && conflict.isPresent()) {
             throw new RequestRefusedException(
