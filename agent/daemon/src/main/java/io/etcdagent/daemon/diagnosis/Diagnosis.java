@@ -197,19 +197,20 @@ final class Diagnosis {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
             Optional<String> writeLossRisk = DiskEvidence.findRiskOfWriteLoss(evidence);
             boolean confirmed = match.results().stream().allMatch(ConditionResult::isMet);
-            boolean replaced =
-                    failure.id() == DiagnosisId.REMOVED && confirmed && DiskEvidence.wasReplacedWhileDown(evidence);
+            boolean outdated = failure.id() == DiagnosisId.REMOVED
+                    && confirmed
+                    && DiskEvidence.hasMissedRemovalAndChanges(evidence);
             if (writeLossRisk.isPresent()) {
                 reasons.add(writeLossRisk.get());
                 steps.addAll(NextSteps.keepOrReplace(evidence));
-            } else if (replaced) {
+            } else if (outdated) {
                 reasons.add(
-                        "Another host has joined while this member was down. This data has writes that the cluster lacks only if other members lost data in the meantime.");
-                steps.addAll(NextSteps.rejoinReplacedHost(evidence));
+                        "This member was down when it was removed. Its data has writes that the cluster lacks only if other members lost data in the meantime.");
+                steps.addAll(NextSteps.rejoinRemovedHost(evidence));
             } else {
                 steps.addAll(confirmed ? NextSteps.replace(evidence) : NextSteps.confirmManually());
             }
-            recovery = confirmed && writeLossRisk.isEmpty() && !replaced ? recovery : RecoveryAdvice.OPERATOR_DECISION;
+            recovery = confirmed && writeLossRisk.isEmpty() && !outdated ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }
         return new FindingView(
                 failure.id().wireName(),

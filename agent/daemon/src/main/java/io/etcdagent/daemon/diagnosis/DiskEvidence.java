@@ -394,17 +394,21 @@ record DiskEvidence(
     }
 
     /**
-     * Returns whether the local member was removed while it was down, and a member on another host has joined since.
-     * Its data may be the only copy of some writes if the other disks lost them unnoticed. The logs cannot be compared,
-     * because the cluster has moved on.
+     * Returns whether the local member was removed while it was down, and the cluster has since held an election or
+     * added a member on another host. Its data may be the only copy of some writes if the other disks were rolled back
+     * unnoticed, which always causes an election. The logs cannot be compared, because the cluster has moved on.
      */
-    static boolean wasReplacedWhileDown(Evidence evidence) {
+    static boolean hasMissedRemovalAndChanges(Evidence evidence) {
         DiskEvidence disk = evidence.disk().orElse(null);
-        return disk != null
-                && disk.walOwner(evidence.cluster())
+        if (disk == null
+                || disk.walOwner(evidence.cluster())
                         .filter(disk.storedMembers::contains)
-                        .isPresent()
-                && evidence.members().stream()
+                        .isEmpty()) {
+            return false;
+        }
+        long lastTerm = disk.wal.orElseThrow().lastReplayedTerm();
+        return evidence.cluster().statuses().anyMatch(status -> status.raftTerm() != lastTerm)
+                || evidence.members().stream()
                         .anyMatch(member ->
                                 !disk.storedMembers.contains(member.id()) && !evidence.hasLocalPeerUrl(member));
     }

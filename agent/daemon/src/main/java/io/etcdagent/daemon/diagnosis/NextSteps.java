@@ -36,10 +36,15 @@ final class NextSteps {
      * Suggests a start, unless it could bootstrap an empty cluster or revive a cluster that was replaced by a rebuild.
      */
     static List<NextStep> start(Evidence evidence) {
-        if (OtherClusterDetector.findSuccessor(evidence.cluster()).isPresent()) {
+        boolean replaced =
+                OtherClusterDetector.findSuccessor(evidence.cluster()).isPresent();
+        if (replaced || evidence.cluster().liveFork().isPresent()) {
             return List.of(
                     new NextStep(
-                            "Another cluster has replaced this one. To join it", OtherClusterDetector.JOIN_COMMAND),
+                            replaced
+                                    ? "Another cluster has replaced this one. To join it"
+                                    : "A cluster with the same ID but other members is live. If it is the one to keep",
+                            OtherClusterDetector.JOIN_COMMAND),
                     new NextStep(
                                     "To return to this cluster instead, stop etcd on the hosts of the other one, then run",
                                     START)
@@ -141,7 +146,7 @@ final class NextSteps {
                 && evidence.cluster().servingVoters().isEmpty();
     }
 
-    static List<NextStep> rejoinReplacedHost(Evidence evidence) {
+    static List<NextStep> rejoinRemovedHost(Evidence evidence) {
         return discard(evidence, "host returned", /* needsStop= */ true);
     }
 
