@@ -12,6 +12,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -23,8 +24,10 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.NextStep.Scope;
 import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -53,13 +56,13 @@ public final class RebuildGates {
     /**
      * The input of the rebuild gates.
      *
-     * @param otherClusters a description of any other clusters that this node's peers serve
+     * @param otherClusters the other clusters that this node's peers serve, by endpoint
      * @param peers the other members, taken from etcd's settings if no member list is available
      * @param corruption the corruption found in the source; empty if there is none or it has not been checked yet
      */
     public record RebuildContext(
             HealthObservation observation,
-            Optional<String> otherClusters,
+            Map<URI, MemberList> otherClusters,
             List<Peer> peers,
             LocalState local,
             DataSource source,
@@ -213,12 +216,17 @@ public final class RebuildGates {
             ClusterMismatch mismatch = cluster.clusterMismatch().get();
             return fail(mismatch.describe(), mismatch.nextSteps(unit));
         }
-        if (context.otherClusters().isPresent()) {
+        if (!context.otherClusters().isEmpty()) {
+            // A recovery needs a member list to recognize the rebuilt cluster.
+            String joinCommand = cluster.members().isPresent()
+                    ? OtherClusterDetector.JOIN_COMMAND
+                    : MemberAdvice.joinCommand(
+                            context.otherClusters().values().iterator().next().voters());
             return fail(
                     "The peers of this node serve another cluster: "
-                            + context.otherClusters().get() + ".",
+                            + OtherClusterDetector.describe(context.otherClusters()) + ".",
                     "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.",
-                    new NextStep("If it is the rebuilt cluster, join it", OtherClusterDetector.JOIN_COMMAND));
+                    new NextStep("If it is the rebuilt cluster, join it", joinCommand));
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
         String stopCommand = "systemctl stop " + ShellWords.quote(unit);

@@ -11,6 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.RebuildGates.Confirmation;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.Lag;
@@ -22,9 +23,11 @@ import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
+import java.net.URI;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -35,7 +38,7 @@ class RebuildGatesTest {
 
     private ClusterFixture cluster =
             ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(5));
-    private Optional<String> otherClusters = Optional.empty();
+    private Map<URI, MemberList> otherClusters = Map.of();
     private List<Peer> peers = List.of(unresponsivePeer(DEAD), unresponsivePeer(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
     private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty(), Optional.empty());
@@ -237,7 +240,7 @@ class RebuildGatesTest {
 
     @Test
     void noQuorum_rebuiltElsewhere_suggestsJoin() {
-        otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
+        otherClusters = Map.of(URI.create("http://127.0.0.2:2379"), new MemberList(new ClusterId(0x1f), List.of()));
 
         assertEquals(
                 OtherClusterDetector.JOIN_COMMAND,

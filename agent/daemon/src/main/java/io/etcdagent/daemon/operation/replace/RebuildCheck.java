@@ -117,7 +117,7 @@ public final class RebuildCheck {
         Optional<String> backup = Optional.ofNullable(parameters.backup());
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
-        Map<URI, MemberList> conflictingClusters = otherClusters.scan();
+        Map<URI, MemberList> conflictingClusters = otherClusters.findCompetingClusters();
         HighWaterMark highWaterMark = cluster.members()
                 .map(list -> highWaterLookup.apply(list.clusterId()))
                 .orElse(HighWaterMark.NONE);
@@ -162,9 +162,7 @@ public final class RebuildCheck {
         return new RebuildEvidence(
                 new RebuildContext(
                         observation,
-                        conflictingClusters.isEmpty()
-                                ? Optional.empty()
-                                : Optional.of(OtherClusterDetector.describe(conflictingClusters)),
+                        conflictingClusters,
                         peers,
                         new LocalState(localState.aliveVoter(), toOptionalRevision(localRevision)),
                         source,
