@@ -173,7 +173,8 @@ final class RebuildOperation extends Operation {
                     fingerprint,
                     evidence.context().source().revision(),
                     evidence.context().lag().sourceIndex().orElse(0),
-                    revision));
+                    revision,
+                    restoredData.stagedClusterId().hex()));
         } catch (IOException e) {
             throw OperationAbortedException.failed(
                     Notice.of("Cannot stage the new data: " + FileErrors.describe(e)), e);
@@ -285,6 +286,9 @@ final class RebuildOperation extends Operation {
     private OperationResult createCluster()
             throws UnitException, IOException, OperationStoreException, InterruptedException {
         if (!run.checkpoint().hasReachedStart()) {
+            if (restoredData.readManifest().isEmpty()) {
+                return failWithoutData();
+            }
             restoredData.blockStart(oldDataSuffix(), "Rebuild " + run.id() + " is replacing the data.");
             // A reboot may have started etcd on the new data before the checkpoint was written.
             localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
@@ -293,13 +297,22 @@ final class RebuildOperation extends Operation {
             run.timerRenewal().arm();
             run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
         }
+        if (hasLostData()) {
+            return failWithoutData();
+        }
         lifecycle.starter().startOrFail();
         // Renew the timer only after a successful start, so that it fires if the agent cannot start etcd.
         run.timerRenewal().ensureStarted();
         Deadline deadline = run.time().after(lifecycle.verifyTimeout());
-        switchToNewCluster(deadline);
+        if (!switchToNewCluster(deadline)) {
+            return failWithoutData();
+        }
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
-        List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(deadline);
+        List<GateView> failedGates =
+                lifecycle.newStart(run).startAndAwaitHealthy(deadline, observation -> hasLostData());
+        if (hasLostData()) {
+            return failWithoutData();
+        }
         if (!failedGates.isEmpty()) {
             return unfinishedResult(run.node().label() + " has formed a new cluster but is not healthy yet.")
                     .withGates(failedGates);
@@ -317,6 +330,19 @@ final class RebuildOperation extends Operation {
                     restoredData.deleteStaged();
                 },
                 result);
+    }
+
+    private boolean hasLostData() {
+        return restoredData.isInstalledDataLost(run.checkpoint().clusterId());
+    }
+
+    /** Ends the rebuild, which would otherwise keep starting etcd and block the commands that repair this host. */
+    private OperationResult failWithoutData() {
+        run.timerRenewal().disarm();
+        restoredData.deleteStaged();
+        return run.fail(Notice.of("Rebuild failed.")
+                .withDetail("The data of the new cluster was deleted or replaced before the member became healthy.")
+                .withNext(NextStep.diagnose()));
     }
 
     /** Builds the final result. The manifest is absent if the agent was restarted during the cleanup. */
@@ -382,13 +408,18 @@ final class RebuildOperation extends Operation {
         return "removed-" + run.id();
     }
 
-    /** Waits until etcd serves reads, then switches this agent to the new cluster. */
-    private void switchToNewCluster(Deadline deadline) throws IOException, InterruptedException {
-        Optional<EtcdException> error =
-                run.poller(POLL_INTERVAL).poll(deadline, this::trySwitchToNewCluster, Optional::isEmpty);
+    /**
+     * Waits until etcd serves reads, then switches this agent to the new cluster.
+     *
+     * @return false if the new data was lost
+     */
+    private boolean switchToNewCluster(Deadline deadline) throws IOException, InterruptedException {
+        Optional<EtcdException> error = run.poller(POLL_INTERVAL)
+                .poll(deadline, () -> hasLostData() ? Optional.empty() : trySwitchToNewCluster(), Optional::isEmpty);
         if (error.isPresent()) {
             throw new IOException("etcd is not serving reads: " + error.get().getMessage(), error.get());
         }
+        return !hasLostData();
     }
 
     private Optional<EtcdException> trySwitchToNewCluster() {

@@ -106,7 +106,8 @@ public final class RebuildProcedure extends ReplacementProcedure {
 
     @Override
     public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
-        if (!checkpoint.hasReachedStart()) {
+        // A rebuild that has lost its data is resumed in order to fail.
+        if (!checkpoint.hasReachedStart() || restoredData.isInstalledDataLost(checkpoint.clusterId())) {
             return Optional.empty();
         }
         try {

@@ -35,6 +35,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -75,6 +76,7 @@ public final class RestoredData {
      * @param sourceRevision the revision before the bump
      * @param sourceIndex the last Raft index of the old cluster that the source covers
      * @param revision the initial revision of the new cluster
+     * @param clusterId the ID of the new cluster in hexadecimal, or null if version 0.1.0 wrote the manifest
      */
     @Json
     public record RebuildManifest(
@@ -83,7 +85,8 @@ public final class RestoredData {
             List<String> fingerprint,
             long sourceRevision,
             long sourceIndex,
-            long revision) {}
+            long revision,
+            @Nullable String clusterId) {}
 
     private final Optional<LocalMember> member;
     private final Path backupDirectory;
@@ -358,6 +361,14 @@ public final class RestoredData {
         }
     }
 
+    /** Returns the ID of the cluster that {@link #restore} has created. */
+    ClusterId stagedClusterId() throws IOException {
+        return new ClusterId(data().staging()
+                .readMetadata()
+                .orElseThrow(() -> new IOException("The restored data has no WAL"))
+                .clusterId());
+    }
+
     /** Marks the staged data as complete. */
     void writeManifest(RebuildManifest manifest) throws IOException {
         manifestFile().write(VersionedJson.write(manifest));
@@ -414,6 +425,30 @@ public final class RestoredData {
     /** Returns whether the rebuild has passed its point of no return. */
     boolean isInstalling(String suffix) throws IOException {
         return data().isStartBlockedBy(suffix) || data().isOldDataMoved();
+    }
+
+    /**
+     * Returns whether the installed data has since been deleted or replaced, for example by a disk image. Unreadable
+     * data is not lost.
+     *
+     * @param oldClusterId the cluster before the rebuild. It identifies old data if the manifest was lost with the new
+     *     data
+     */
+    boolean isInstalledDataLost(String oldClusterId) {
+        try {
+            String actualId = localClusterId().map(ClusterId::hex).orElse(null);
+            if (actualId == null) {
+                return Files.notExists(walDirectory())
+                        || MemberFiles.segments(walDirectory()).isEmpty();
+            }
+            return readManifest()
+                    .map(RebuildManifest::clusterId)
+                    .map(expectedId -> !expectedId.equals(actualId))
+                    .orElseGet(() -> actualId.equals(oldClusterId));
+        } catch (IOException e) {
+            log.warn("Cannot identify the data of the new cluster: {}", e.toString());
+            return false;
+        }
     }
 
     /** Returns the directories with the old data, or an empty list if the member had none. */
