@@ -333,7 +333,9 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     @Override
     public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
             throws InterruptedException {
-        if (replacement.plan().removed().flatMap(cluster::find).isPresent()) {
+        boolean deadMemberListed =
+                replacement.plan().removed().flatMap(cluster::find).isPresent();
+        if (deadMemberListed && run.checkpoint().phase() == Phase.REMOVE) {
             return replacement.unfinishedResult(cause);
         }
         try {
@@ -344,6 +346,12 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             run.removeRecord();
         } catch (RetryLaterException | CoordinationException e) {
             return replacement.unfinishedResult(cause).withDetail("Cannot clean up: " + e.getMessage());
+        }
+        if (deadMemberListed) {
+            // etcd is left as it is, because that member may be serving.
+            return run.fail(Notice.of("Recovery failed.")
+                    .withDetail("The removed member is listed again, so the cluster was rolled back or forked.")
+                    .withNext(NextStep.diagnose()));
         }
         Notice notice =
                 Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
