@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NospaceGates;
@@ -33,6 +32,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Evaluates the gates of one recovery. Not thread-safe. */
@@ -48,6 +48,7 @@ final class RecoverGateCheck implements OperationGates {
     private final MemberData memberData;
     private final StagingEtcd stagingEtcd;
     private final RebuildDetector rebuildDetector;
+    private final Supplier<Optional<LocalNode>> localNode;
 
     /** Cached after the first diagnosis under the lock, because stopping etcd would change the result. */
     private @Nullable FailureCause failureCause;
@@ -58,13 +59,15 @@ final class RecoverGateCheck implements OperationGates {
             GateCheck stopGates,
             MemberData memberData,
             StagingEtcd stagingEtcd,
-            RebuildDetector rebuildDetector) {
+            RebuildDetector rebuildDetector,
+            Supplier<Optional<LocalNode>> localNode) {
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.stopGates = stopGates;
         this.memberData = memberData;
         this.stagingEtcd = stagingEtcd;
         this.rebuildDetector = rebuildDetector;
+        this.localNode = localNode;
     }
 
     /** Sets the cause that {@link #evaluateUnderLock} uses instead of a diagnosis. */
@@ -83,11 +86,11 @@ final class RecoverGateCheck implements OperationGates {
     public List<GateView> dryRun(OperationRequest request) {
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
-        Optional<String> deadId = deadMemberId(cluster);
+        Optional<LocalNode> node = localNode.get();
         LockState lockState = stopGates.lockState(cluster);
         // A recovery takes over an existing record of the local member, so that record does not block it.
         RecordState recordState = stopGates.recordState(
-                cluster, disruption -> deadId.isPresent() && deadId.get().equals(disruption.memberId()));
+                cluster, disruption -> node.isPresent() && node.get().isOriginOf(disruption));
         return evaluate(request, observation, lockState, recordState, diagnose(observation));
     }
 
@@ -230,10 +233,6 @@ final class RecoverGateCheck implements OperationGates {
                 GateCheck.overrides(request)));
         gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER));
         return gates;
-    }
-
-    private Optional<String> deadMemberId(ClusterView cluster) {
-        return LocalNode.memberId(localEtcd.configuredMember(), cluster).map(MemberId::hex);
     }
 
     private FailureCause diagnose(HealthObservation observation) {

@@ -113,7 +113,8 @@ public final class RecoverProcedure extends ReplacementProcedure {
     }
 
     private RecoverGateCheck newGateCheck() {
-        return new RecoverGateCheck(localEtcd, observer, stopGates, memberData, stagingEtcd, rebuildDetector);
+        return new RecoverGateCheck(
+                localEtcd, observer, stopGates, memberData, stagingEtcd, rebuildDetector, this::localNode);
     }
 
     @Override
