@@ -58,7 +58,10 @@ final class ExitEvidence {
     }
 
     static ConditionResult exitedWithError(Evidence evidence) {
-        return exitLine(evidence).isPresent()
+        // A member that serves again can still be unhealthy, for example because its cluster has lost writes.
+        boolean serving =
+                evidence.localMember().filter(evidence.cluster()::isServing).isPresent();
+        return exitLine(evidence).isPresent() && !serving
                 ? evidence.notServing()
                 : ConditionResult.unmet("etcd has logged no fatal error.");
     }

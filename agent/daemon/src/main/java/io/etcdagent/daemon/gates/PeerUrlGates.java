@@ -84,12 +84,16 @@ public final class PeerUrlGates {
 
     /**
      * Suggests starting the local member, because the update needs a quorum that may depend on it. etcd can start with
-     * an outdated peer URL.
+     * an outdated peer URL. A rolled-back member must be replaced instead.
      */
     private static GateResult withStartAdvice(GateResult result, StopContext context) {
         HealthObservation observation = context.observation();
         boolean down = observation.unit().map(UnitState::isDown).orElse(false);
-        return down && observation.cluster().isListStale()
+        ClusterView cluster = observation.cluster();
+        boolean rolledBack = cluster.localId()
+                .filter(cluster.rolledBackMembers()::containsKey)
+                .isPresent();
+        return down && cluster.isListStale() && !rolledBack
                 ? result.withAdvice(
                         new NextStep("To restore the quorum, start the local member first", "etcd-agentctl start"),
                         CHECK_HEALTH)

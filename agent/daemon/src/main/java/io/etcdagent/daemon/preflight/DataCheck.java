@@ -248,7 +248,10 @@ final class DataCheck {
                             .onlyIf(NextStep.Condition.LOSS_ACCEPTED),
                     restore.withPurpose("Then restore that backup"));
         }
-        String replace = (running ? "etcd-agentctl stop && " : "") + "etcd-agentctl recover";
+        // A recovery refuses to replace a serving member. It stops any other etcd itself, even during a maintenance.
+        boolean serving =
+                running && cluster.localMember().filter(cluster::isServing).isPresent();
+        String replace = (serving ? "etcd-agentctl stop && " : "") + "etcd-agentctl recover";
         return List.of(
                 NextStep.manual(check),
                 new NextStep(
