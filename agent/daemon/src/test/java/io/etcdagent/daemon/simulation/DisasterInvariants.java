@@ -62,7 +62,11 @@ final class DisasterInvariants {
 
     /** The state that a refused command must not change. */
     private record Footprint(
-            boolean stopped, boolean startBlocked, Optional<MemberId> dataOwner, Optional<List<MemberId>> members) {}
+            boolean stopped,
+            boolean exited,
+            boolean startBlocked,
+            Optional<MemberId> dataOwner,
+            Optional<List<MemberId>> members) {}
 
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
@@ -381,6 +385,7 @@ final class DisasterInvariants {
         List<ServingCluster> clusters = etcd.servingClusters();
         return new Footprint(
                 host.unit().isStopped(),
+                host.unit().hasExitedWithoutRestart(),
                 host.unit().isStartBlocked(),
                 host.data().map(EtcdData::memberId),
                 clusters.size() == 1 && !historyBroken
@@ -393,7 +398,8 @@ final class DisasterInvariants {
     /** Checks that a refused command changed nothing. etcd itself may still create data, or gain or lose quorum. */
     private void checkUnchanged(Footprint before, Footprint after, Command command) {
         require(
-                before.stopped() == after.stopped()
+                // A stop request has no effect on a unit that has already exited.
+                (before.stopped() == after.stopped() || (before.exited() && after.stopped()))
                         && before.startBlocked() == after.startBlocked()
                         && (before.dataOwner().isEmpty() || before.dataOwner().equals(after.dataOwner()))
                         && (before.members().isEmpty()

@@ -281,6 +281,11 @@ final class SimulatedUnit implements EtcdUnit {
         return node.epoch() == stoppedEpoch;
     }
 
+    /** Returns whether etcd is down and systemd will not restart it. */
+    boolean hasExitedWithoutRestart() {
+        return node.phase() == Phase.DOWN && !autoRestartPending;
+    }
+
     /** Returns whether etcd was stopped and no start has been requested since. */
     boolean isAwaitingStartRequest() {
         return isStopped() && !startRequested;
