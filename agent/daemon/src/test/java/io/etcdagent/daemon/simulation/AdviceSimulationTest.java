@@ -14,6 +14,7 @@ import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.SimulatedOperator.RepairFailedException;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
@@ -26,6 +27,7 @@ import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -37,6 +39,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Regression tests for situations in which a {@link DisasterSchedule} run found that the recovery advice did not repair
@@ -166,6 +169,23 @@ class AdviceSimulationTest {
             host1.unit().startManually();
             fixture.settle();
             return host1;
+        }
+
+        /** Restarts the member with --force-new-cluster while the other members keep their quorum. */
+        private void fork(SimulatedHost host) {
+            String id = host.data().orElseThrow().memberId().hex();
+            // The other members would exit as soon as the fork told them that it has removed them.
+            fixture.etcd.isolate(host.name());
+            host.setForceNewCluster();
+            host.reboot();
+            fixture.await(
+                    "the fork is serving", () -> fixture.etcd.servingClusters().size() == 2);
+            host.repairSettings();
+            assertEquals(
+                    Outcome.SUCCEEDED,
+                    shell.run(host1, "etcdctl member remove " + id).outcome());
+            fixture.etcd.healPartitions();
+            fixture.settle();
         }
 
         private void wipe(SimulatedHost host) {
@@ -764,6 +784,27 @@ class AdviceSimulationTest {
     }
 
     @Test
+    void removedHostReturnsWithOnlyCopyOfWrites_itsDataIsDiscardedOnlyWithOverride() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
+            cluster.write(cluster.host3, 1);
+            cluster.lose(cluster.host3);
+            cluster.host1.restoreDiskImage(image1);
+            cluster.host2.restoreDiskImage(image2);
+            cluster.fixture.await("the majority is back", cluster.fixture.node(cluster.host1)::hasQuorum);
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+            cluster.fixture.settle();
+            cluster.run(cluster.host1, "remove host3 --override host-lost --reason test", Outcome.SUCCEEDED);
+            cluster.inventory.setLost(cluster.host3, false);
+            cluster.host3.powerOn();
+            cluster.fixture.settle();
+
+            cluster.run(cluster.host3, "recover --yes", Outcome.REFUSED);
+        });
+    }
+
+    @Test
     void retryOfCrashRecoveryFails_memberIsNotTreatedAsStoppedExternally() {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.host1;
@@ -878,6 +919,224 @@ class AdviceSimulationTest {
             host.wipeData();
             cluster.fixture.settle();
             assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {2, 3, 5})
+    void joinedHostIsReinstalledAndKnowsNoPeers(int size) {
+        assertRepaired(size, cluster -> {
+            SimulatedHost host = cluster.joinUntil(Phase.VERIFY);
+            cluster.fixture.awaitIdle(host);
+            cluster.inventory.recordDiskReplacement(host, Instant.MIN);
+            host.wipeDisk();
+            host.unit().setEnabled(false);
+            cluster.repair();
+
+            assertEquals(
+                    size + 1,
+                    cluster.fixture.etcd.servingClusters().get(0).hosts().size());
+            assertTrue(cluster.fixture.node(host).hasQuorum());
+        });
+    }
+
+    @Test
+    void diskIsRolledBackToBeforeAllMembersWereReplaced() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost.DiskImage image = cluster.host3.saveDiskImage();
+            for (SimulatedHost host : cluster.fixture.hosts) {
+                cluster.wipe(host);
+                cluster.repair();
+            }
+            cluster.host3.restoreDiskImage(image);
+            cluster.fixture.await("the host is up", cluster.host3::isAgentResponsive);
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, LOST_WRITES})
+    void forkIsStoppedAndItsAgentHasForgottenTheOtherMembers(int forkWrites) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host3;
+            cluster.fixture.clients.stop();
+            cluster.fork(host);
+            cluster.write(host, forkWrites);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agent record the position");
+            host.unit().stopManually();
+            host.restartAgent();
+            cluster.fixture.settle();
+
+            cluster.run(host, "recover --yes", Outcome.REFUSED);
+            cluster.fixture.settle();
+            assertEquals(
+                    Verdict.HEALTHY,
+                    cluster.shell.health(cluster.host1).orElseThrow().verdict());
+            assertFalse(cluster.run(host, "diagnose", Outcome.SUCCEEDED).stream()
+                    .anyMatch(step -> step.condition() == null && "etcd-agentctl start".equals(step.command())));
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"STOP", "REBOOT_LOCK", "RESTART"})
+    void ownerOfRecordIsLostAndRemovedWithEtcdctl(OperationKind kind) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            String id = host.data().orElseThrow().memberId().hex();
+            cluster.fixture.submit(host, OperationRequest.of(kind));
+            cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop");
+            cluster.lose(host);
+            cluster.fixture.settle();
+            assertEquals(
+                    Outcome.SUCCEEDED,
+                    cluster.shell
+                            .run(cluster.host2, "etcdctl member remove " + id)
+                            .outcome());
+        });
+    }
+
+    @Test
+    void forkIsAheadOfTheOtherMembers() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host3;
+            cluster.fixture.clients.stop();
+            cluster.fork(host);
+            cluster.write(host, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agent record the position");
+            assertEquals(2, cluster.fixture.etcd.servingClusters().size());
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"MOVE_ASIDE, true", "START, true", "START, false", "VERIFY, true", "VERIFY, false"})
+    void rebuildLosesItsData_failsAndCanBeRepeated(Phase phase, boolean wiped) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.run(host, "backup now", Outcome.SUCCEEDED);
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.fixture.settle();
+            cluster.fixture.submit(
+                    host,
+                    RepairFixture.overriding(GateId.MEMBERS_LOST, OperationRequest.of(OperationKind.REBUILD))
+                            .withCluster(RepairFixture.TOKEN));
+            assertTrue(
+                    phase == Phase.MOVE_ASIDE
+                            ? cluster.fixture.awaitDuringOperation(host, host.unit()::isStartBlocked, "the block")
+                            : cluster.fixture.awaitPhase(host, phase));
+            if (wiped) {
+                host.unit().kill(Duration.ofHours(1));
+                host.wipeData();
+            } else {
+                host.restoreDataImage(image);
+            }
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+
+            assertEquals(
+                    OperationState.FAILED,
+                    host.checkpoints().lastOperation().orElseThrow().state());
+        });
+    }
+
+    @Test
+    void rolledBackMemberHasNewPeerUrlAndNoQuorum_startIsNotSuggested() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agents record the position");
+            cluster.lose(cluster.host2, cluster.host3);
+            host.restoreDataImage(image);
+            cluster.fixture.await(
+                    "the rollback is reported",
+                    () -> cluster.shell.health(host).stream()
+                            .flatMap(report -> report.members().stream())
+                            .anyMatch(member -> member.verdict() == HealthReport.MemberVerdict.ROLLED_BACK));
+            host.unit().stopManually();
+            cluster.changePeerUrl(host);
+            cluster.fixture.settle();
+
+            assertFalse(commandsOf(cluster.run(host, "update-peer-url", Outcome.REFUSED))
+                    .contains("etcd-agentctl start"));
+        });
+    }
+
+    @Test
+    void oldClusterIsBootstrappedAgainAndListsFormerPeerUrlOfRebuiltHost() {
+        assertRepaired(3, cluster -> {
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.repair();
+            cluster.changePeerUrl(cluster.host1);
+            cluster.fixture.settle();
+            cluster.run(cluster.host1, "update-peer-url --allow-outage", Outcome.SUCCEEDED);
+            cluster.host1.restartAgent();
+            cluster.host2.wipeData();
+            cluster.host3.wipeData();
+            cluster.restoreOldCluster();
+
+            for (NextStep step : cluster.run(cluster.host2, "health", Outcome.SUCCEEDED)) {
+                if (step.condition() == NextStep.Condition.LOSS_ACCEPTED) {
+                    Shell.Output output = cluster.shell.run(cluster.host1, Objects.requireNonNull(step.command()));
+                    assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
+                    cluster.fixture.settle();
+                }
+            }
+            assertEquals(1, cluster.fixture.etcd.servingClusters().size());
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {3, 5})
+    void emptyMemberBootstrapsOtherClusterDuringMaintenance(int size) {
+        assertRepaired(size, cluster -> {
+            SimulatedHost host = cluster.host3;
+            cluster.run(host, "stop", Outcome.SUCCEEDED);
+            host.wipeData();
+            // With another peer URL, etcd does not find its former member and bootstraps a cluster with another ID.
+            host.changeSettings(settings ->
+                    settings.withInitialCluster(settings.initialCluster().replace("host3:2380", "host3:2381")));
+            cluster.changePeerUrl(host);
+            host.unit().startManually();
+            cluster.fixture.settle();
+            assertTrue(host.data().isPresent());
+
+            assertEquals(List.of("etcd-agentctl recover"), commandsOf(cluster.run(host, "start", Outcome.REFUSED)));
+        });
+    }
+
+    @Test
+    void reinstalledHostDoesNotRecognizeRebuiltCluster_rebuildIsRefused() {
+        assertRepaired(3, cluster -> {
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.repair();
+            cluster.changePeerUrl(cluster.host1);
+            cluster.fixture.settle();
+            cluster.run(cluster.host1, "update-peer-url --allow-outage", Outcome.SUCCEEDED);
+            cluster.host3.wipeDisk();
+            cluster.inventory.setLost(cluster.host3, false);
+            cluster.host3.powerOn();
+            cluster.fixture.settle();
+
+            cluster.run(cluster.host3, REBUILD, Outcome.REFUSED);
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"START", "CATCH_UP", "PROMOTE"})
+    void recoveryIsInterruptedAndDeadMemberReturnsAsFork(Phase phase) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.wipe(host);
+            cluster.fixture.settle();
+            cluster.fixture.submit(host, OperationRequest.of(OperationKind.RECOVER));
+            assertTrue(cluster.fixture.awaitPhase(host, phase));
+            cluster.lose(cluster.host2, cluster.host3);
+            host.setForceNewCluster();
+            host.restoreDataImage(image);
+            cluster.fixture.await("the fork is serving", cluster.fixture.node(host)::hasQuorum);
+            host.repairSettings();
         });
     }
 }
