@@ -93,9 +93,13 @@ public final class RebuildGates {
                     .toList();
         }
 
-        private boolean isLocalVoterStarting() {
+        /** Returns whether the local voter counts as running, but is still starting or was stopped by the rebuild. */
+        private boolean isLocalVoterNotReady() {
             return local.aliveVoter()
-                    && observation.unit().filter(UnitState::isAwaitingReadiness).isPresent();
+                    && observation
+                            .unit()
+                            .filter(unit -> unit.isAwaitingReadiness() || unit.isDown())
+                            .isPresent();
         }
 
         private int quorum() {
@@ -250,8 +254,8 @@ public final class RebuildGates {
                     "To find out why reads fail (certificates, authentication, slow disk)", "etcd-agentctl diagnose");
             String purpose = "To stop etcd and rebuild anyway";
             // etcd reports readiness once it is part of a quorum, so a quorum that needs a starting member is unlikely
-            // to be serving.
-            if (runningVoters == context.quorum() && context.isLocalVoterStarting()) {
+            // to be serving. A peer that exits whenever the local member rejects it is running only after the stop.
+            if (runningVoters == context.quorum() && context.isLocalVoterNotReady()) {
                 return fail(
                         evidence,
                         diagnose,

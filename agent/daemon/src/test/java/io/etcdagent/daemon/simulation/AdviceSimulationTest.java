@@ -1105,6 +1105,22 @@ class AdviceSimulationTest {
         });
     }
 
+    /** The former member exits whenever the survivor rejects it, so it keeps running only during the rebuild. */
+    @ParameterizedTest
+    @ValueSource(ints = {0, 3, 6, 9})
+    void replacedMemberIsBootstrappedAgainAndQuorumIsLost(int delaySeconds) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            host.unit().setRestartPolicy(RestartPolicy.ALWAYS);
+            cluster.wipe(host);
+            cluster.fixture.settle();
+            cluster.run(host, "recover --yes", Outcome.SUCCEEDED);
+            cluster.lose(cluster.host2);
+            host.wipeDisk();
+            cluster.fixture.scheduler.sleep(Duration.ofSeconds(delaySeconds), "shift the restart loop");
+        });
+    }
+
     @Test
     void reinstalledHostDoesNotRecognizeRebuiltCluster_rebuildIsRefused() {
         assertRepaired(3, cluster -> {
