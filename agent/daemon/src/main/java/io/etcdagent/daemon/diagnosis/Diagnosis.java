@@ -197,20 +197,25 @@ final class Diagnosis {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
             Optional<String> writeLossRisk = DiskEvidence.findRiskOfWriteLoss(evidence);
             boolean confirmed = match.results().stream().allMatch(ConditionResult::isMet);
-            boolean outdated = failure.id() == DiagnosisId.REMOVED
-                    && confirmed
-                    && DiskEvidence.hasMissedRemovalAndChanges(evidence);
+            boolean removed = failure.id() == DiagnosisId.REMOVED && confirmed;
+            recovery = RecoveryAdvice.OPERATOR_DECISION;
             if (writeLossRisk.isPresent()) {
                 reasons.add(writeLossRisk.get());
                 steps.addAll(NextSteps.keepOrReplace(evidence));
-            } else if (outdated) {
+            } else if (removed && DiskEvidence.hasMissedRemovalAndChanges(evidence)) {
                 reasons.add(
                         "This member was down when it was removed. Its data has writes that the cluster lacks only if other members lost data in the meantime.");
                 steps.addAll(NextSteps.rejoinRemovedHost(evidence));
+            } else if (removed && DiskEvidence.mayHaveMissedRemoval(evidence)) {
+                reasons.add("The WAL was not read, so this member may have writes that the cluster lacks.");
+                steps.add(NextSteps.readWal());
+                steps.addAll(NextSteps.rejoinRemovedHost(evidence));
+            } else if (confirmed) {
+                steps.addAll(NextSteps.replace(evidence));
+                recovery = RecoveryAdvice.RECOMMENDED;
             } else {
-                steps.addAll(confirmed ? NextSteps.replace(evidence) : NextSteps.confirmManually());
+                steps.addAll(NextSteps.confirmManually());
             }
-            recovery = confirmed && writeLossRisk.isEmpty() && !outdated ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }
         return new FindingView(
                 failure.id().wireName(),

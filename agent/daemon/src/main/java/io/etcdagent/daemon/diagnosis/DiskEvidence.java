@@ -413,6 +413,14 @@ record DiskEvidence(
                                 !disk.storedMembers.contains(member.id()) && !evidence.hasLocalPeerUrl(member));
     }
 
+    /** Returns whether the data predates a removal, and its WAL was not read to compare it with the cluster. */
+    static boolean mayHaveMissedRemoval(Evidence evidence) {
+        return evidence.disk()
+                .filter(disk -> disk.segments > 0 && disk.wal.isEmpty())
+                .filter(disk -> disk.storedMembers.stream().anyMatch(evidence.cluster()::confirmsAbsenceOf))
+                .isPresent();
+    }
+
     private boolean isAheadOf(ClusterView cluster) {
         return wal.isPresent()
                 && walOwner(cluster).isPresent()

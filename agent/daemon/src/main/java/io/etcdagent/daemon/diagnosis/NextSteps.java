@@ -146,6 +146,10 @@ final class NextSteps {
                 && evidence.cluster().servingVoters().isEmpty();
     }
 
+    static NextStep readWal() {
+        return new NextStep("To stop etcd and compare its WAL with the cluster", "{stop}; " + DIAGNOSE);
+    }
+
     static List<NextStep> rejoinRemovedHost(Evidence evidence) {
         return discard(evidence, "host returned", /* needsStop= */ true);
     }

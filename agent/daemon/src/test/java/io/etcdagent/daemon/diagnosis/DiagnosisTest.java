@@ -67,6 +67,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -596,6 +597,17 @@ final class DiagnosisTest {
                 crashLooping(3, 0)
                         .cluster(cluster -> cluster.removed(1).listAge(Duration.ofMinutes(5)))
                         .withLog(REMOVED_LINE));
+    }
+
+    @Test
+    void diagnose_removedMemberWithUnreadWal_requiresOperatorDecisionUnlessRemovalWasApplied() {
+        EvidenceFixture removed = crashLooping(3, 0).cluster(cluster -> cluster.removed(1));
+
+        assertFindings(
+                List.of(REMOVED),
+                RecoveryAdvice.OPERATOR_DECISION,
+                removed.storedMembers(Set.of(ClusterFixture.id(1), ClusterFixture.id(2), ClusterFixture.id(3))));
+        assertRecoverable(List.of(REMOVED), removed.storedMembers(Set.of(ClusterFixture.id(2), ClusterFixture.id(3))));
     }
 
     /** A removed member exits with status 0, so its unit looks stopped unless systemd restarts it. */

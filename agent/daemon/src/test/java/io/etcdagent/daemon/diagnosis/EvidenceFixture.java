@@ -151,6 +151,23 @@ final class EvidenceFixture {
                 Set.of()));
     }
 
+    /** Gives m1 a WAL that was not read, and a database file that lists the given members. */
+    EvidenceFixture storedMembers(Set<MemberId> members) {
+        return disk(new DiskEvidence(
+                DATA,
+                DirectoryState.NOT_EMPTY,
+                DATA.resolve("member/wal"),
+                1,
+                true,
+                OptionalLong.empty(),
+                OptionalLong.of(AMPLE_FREE_BYTES),
+                Optional.empty(),
+                Optional.empty(),
+                OptionalLong.empty(),
+                Optional.empty(),
+                members));
+    }
+
     EvidenceFixture diskUnknown() {
         disk = Optional.empty();
         return this;
