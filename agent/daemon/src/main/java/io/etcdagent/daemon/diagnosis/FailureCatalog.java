@@ -141,7 +141,7 @@ final class FailureCatalog {
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
                     .nextStep("Check when and why it stopped", "{status}")
                     .suggestStart()
-                    .build("Do not replace the member: starting it is sufficient.", NOT_RECOMMENDED),
+                    .build("Do not replace the member only because it is stopped.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
