@@ -3,7 +3,6 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.util.List;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -148,6 +147,10 @@ public record NextStep(
 
     /** Returns the steps as one line without a final period. */
     public static String join(List<NextStep> steps) {
-        return steps.stream().map(NextStep::text).distinct().collect(Collectors.joining(". "));
+        return steps.stream()
+                .map(NextStep::text)
+                .distinct()
+                .reduce((line, text) -> line + (line.endsWith(".") ? " " : ". ") + text)
+                .orElse("");
     }
 }
