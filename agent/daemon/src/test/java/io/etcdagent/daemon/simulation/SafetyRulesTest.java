@@ -72,7 +72,19 @@ class SafetyRulesTest {
         EMPTY_DIRECTORY,
         LARGE_DATABASE,
         LEARNER,
-        GUARD_KILLS;
+        GUARD_KILLS,
+        WRONG_VERSION,
+        WRONG_PEER_URL,
+        OTHER_MEMBERS_DATA,
+        HELD_DOWN,
+        REBUILD_FROM_BACKUP,
+        LATE_FORK,
+        ROLLBACK_WHILE_STOPPED,
+        CRASH_LOOP,
+        CLUSTER_ROLLBACK,
+        RETENTION,
+        OUTDATED_LOG,
+        LOST_QUORUM;
 
         private Scheduler.Scenario scenario() {
             return switch (this) {
@@ -99,6 +111,18 @@ class SafetyRulesTest {
                 case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
                 case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
                 case GUARD_KILLS -> GuardSimulationTest::randomKillsScenario;
+                case WRONG_VERSION -> HarmfulChangeSimulationTest::wrongVersionScenario;
+                case WRONG_PEER_URL -> HarmfulChangeSimulationTest::wrongPeerUrlScenario;
+                case OTHER_MEMBERS_DATA -> HarmfulChangeSimulationTest::otherMembersDataScenario;
+                case HELD_DOWN -> HarmfulChangeSimulationTest::heldDownScenario;
+                case REBUILD_FROM_BACKUP -> HarmfulChangeSimulationTest::rebuildFromBackupScenario;
+                case LATE_FORK -> HarmfulChangeSimulationTest::lateForkScenario;
+                case ROLLBACK_WHILE_STOPPED -> HarmfulChangeSimulationTest::rollbackWhileStoppedScenario;
+                case CRASH_LOOP -> HarmfulChangeSimulationTest::crashLoopScenario;
+                case CLUSTER_ROLLBACK -> HarmfulChangeSimulationTest::clusterRollbackScenario;
+                case RETENTION -> HarmfulChangeSimulationTest::retentionScenario;
+                case OUTDATED_LOG -> HarmfulChangeSimulationTest::outdatedLogScenario;
+                case LOST_QUORUM -> HarmfulChangeSimulationTest::lostQuorumScenario;
             };
         }
     }
@@ -218,6 +242,72 @@ class SafetyRulesTest {
                             "operation/EtcdStarter",
                             "PreflightReport report = runPreflight();",
                             "PreflightReport report = PreflightReport.PASSED;")),
+            new Rule(
+                    "the preflight checks for force-new-cluster",
+                    Simulation.HARMFUL_START,
+                    new Mutation("preflight/HostPreflight", "findings.addAll(checkForceNewCluster(nextStart));", "")),
+            new Rule(
+                    "the preflight checks the version",
+                    Simulation.WRONG_VERSION,
+                    new Mutation("preflight/HostPreflight", "minorsAhead == 0 || minorsAhead == 1", "true")),
+            new Rule(
+                    "the preflight checks the peer URL",
+                    Simulation.WRONG_PEER_URL,
+                    new Mutation("preflight/HostPreflight", "findings.addAll(checkPeerUrls(nextStart, cluster));", "")),
+            new Rule(
+                    "the preflight checks whose data it is",
+                    Simulation.OTHER_MEMBERS_DATA,
+                    new Mutation("preflight/DataCheck", "checkOwner(data, nextStart, cluster))", ")")),
+            new Rule(
+                    "the rescue timer is disarmed while a start is harmful",
+                    Simulation.HELD_DOWN,
+                    new Mutation(
+                            "operation/OperationRun",
+                            "timerRenewal.disarm(); advanceRecord(Phase.START);",
+                            "advanceRecord(Phase.START);"),
+                    new Mutation("operation/CrashRecovery", "String reason) { timer.disarm();", "String reason) {")),
+
+            // The verification of a start.
+            new Rule(
+                    "a restarted member must have the same peers",
+                    Simulation.LATE_FORK,
+                    new Mutation("gates/StartGates", "!expectation.members().isEmpty()", "false")),
+            new Rule(
+                    "a restarted member must not have older data",
+                    Simulation.ROLLBACK_WHILE_STOPPED,
+                    new Mutation("gates/StartGates", "expectation.commitIndex() > 0", "false")),
+            new Rule(
+                    "a crash loop is reported before the verify timeout",
+                    Simulation.CRASH_LOOP,
+                    new Mutation("operation/MemberStart", "return crashLoopDeadline.isExpired();", "return false;")),
+
+            // Health, diagnosis and backups after a loss.
+            new Rule(
+                    "lost writes make the verdict unhealthy",
+                    Simulation.CLUSTER_ROLLBACK,
+                    new Mutation("cluster/RollbackDetector", "checkForLostWrites(observation, list);", ""),
+                    new Mutation("cluster/RollbackDetector", "atStartup.isMissingEntriesOf(previousMark)", "false")),
+            new Rule(
+                    "an accepted rollback is no longer reported",
+                    Simulation.CLUSTER_ROLLBACK,
+                    new Mutation(
+                            "cluster/RollbackDetector",
+                            ".flatMap(this::parseAcceptance).ifPresent(this::apply);",
+                            ";")),
+            new Rule(
+                    "a backup with a higher revision does not expire",
+                    Simulation.RETENTION,
+                    new Mutation("backup/BackupFiles", "&& candidate.revision() <= latest.revision()", "")),
+            new Rule(
+                    "log lines from before a change are not evidence",
+                    Simulation.OUTDATED_LOG,
+                    new Mutation("diagnosis/Diagnostics", "etcdDown && !invocation.lines().isEmpty()", "false")),
+            new Rule(
+                    "the diagnosis of a lost quorum offers a rebuild",
+                    Simulation.LOST_QUORUM,
+                    new Mutation(
+                            "diagnosis/NextSteps", "steps.add(rebuild(\"Only if they cannot be restarted\"));", "")),
+
             // The restart lock.
             new Rule(
                     "only the head of the queue holds the lock",
@@ -379,6 +469,13 @@ class SafetyRulesTest {
                             "if (others.hasQuorum() && others.describeUnhealthyVoters().isEmpty())")),
 
             // The rebuild.
+            new Rule(
+                    "a backup is restored before etcd is stopped",
+                    Simulation.REBUILD_FROM_BACKUP,
+                    new Mutation(
+                            "operation/replace/RebuildOperation",
+                            "long revision = 0;",
+                            "long revision = 0; stopEtcd();")),
             new Rule(
                     "running voters prevent a rebuild even if they reject the agent",
                     Simulation.REJECTED_AGENT,
