@@ -56,6 +56,8 @@
     <test.timeout>5m</test.timeout>
     <!-- Additional JVM options for the tests of one module. -->
     <test.module.args/>
+    <!-- Set by JaCoCo in the profile "coverage". -->
+    <test.coverage.args/>
     <surefire.version>3.5.4</surefire.version>
 
     <error-prone.version>2.42.0</error-prone.version>
@@ -200,37 +202,12 @@
           <configuration>
             <showWarnings>true</showWarnings>
             <failOnWarning>true</failOnWarning>
-            <fork>true</fork>
             <compilerArgs>
               <arg>-parameters</arg>
               <!-- classfile, processing: warnings about libraries and their processors, not about our code. -->
               <arg>-Xlint:all,-processing,-classfile,-serial,-requires-automatic</arg>
-              <arg>-XDcompilePolicy=simple</arg>
-              <arg>--should-stop=ifError=FLOW</arg>
-              <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/generated(-test)?-sources/.* -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -Xep:EffectivelyPrivate:OFF</arg>
-              <arg>-J${compiler.jvm.arg}</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.api=ALL-UNNAMED</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.file=ALL-UNNAMED</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.main=ALL-UNNAMED</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.model=ALL-UNNAMED</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.parser=ALL-UNNAMED</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.processing=ALL-UNNAMED</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.tree=ALL-UNNAMED</arg>
-              <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.util=ALL-UNNAMED</arg>
-              <arg>-J--add-opens=jdk.compiler/com.sun.tools.javac.code=ALL-UNNAMED</arg>
-              <arg>-J--add-opens=jdk.compiler/com.sun.tools.javac.comp=ALL-UNNAMED</arg>
             </compilerArgs>
             <annotationProcessorPaths>
-              <path>
-                <groupId>com.google.errorprone</groupId>
-                <artifactId>error_prone_core</artifactId>
-                <version>${error-prone.version}</version>
-              </path>
-              <path>
-                <groupId>com.uber.nullaway</groupId>
-                <artifactId>nullaway</artifactId>
-                <version>${nullaway.version}</version>
-              </path>
               <path>
                 <groupId>io.avaje</groupId>
                 <artifactId>avaje-jsonb-generator</artifactId>
@@ -247,7 +224,7 @@
             <trimStackTrace>false</trimStackTrace>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <runOrder>alphabetical</runOrder>
-            <argLine>${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
+            <argLine>@{test.coverage.args} ${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
             <!-- The JVM encodes file names according to the locale, and some tests use names that are not ASCII. -->
             <environmentVariables>
               <LC_ALL>C.UTF-8</LC_ALL>
@@ -263,7 +240,7 @@
             <trimStackTrace>false</trimStackTrace>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <runOrder>alphabetical</runOrder>
-            <argLine>${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
+            <argLine>@{test.coverage.args} ${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
             <environmentVariables>
               <LC_ALL>C.UTF-8</LC_ALL>
             </environmentVariables>
@@ -308,6 +285,25 @@
           <groupId>org.cyclonedx</groupId>
           <artifactId>cyclonedx-maven-plugin</artifactId>
           <version>2.9.1</version>
+        </plugin>
+        <plugin>
+          <groupId>com.diffplug.spotless</groupId>
+          <artifactId>spotless-maven-plugin</artifactId>
+          <version>3.11.0</version>
+          <configuration>
+            <java>
+              <palantirJavaFormat>
+                <version>${palantir-java-format.version}</version>
+              </palantirJavaFormat>
+              <removeUnusedImports/>
+            </java>
+            <lineEndings>UNIX</lineEndings>
+          </configuration>
+        </plugin>
+        <plugin>
+          <groupId>org.jacoco</groupId>
+          <artifactId>jacoco-maven-plugin</artifactId>
+          <version>0.8.16</version>
         </plugin>
       </plugins>
     </pluginManagement>
@@ -366,32 +362,86 @@
           </execution>
         </executions>
       </plugin>
-      <plugin>
-        <groupId>com.diffplug.spotless</groupId>
-        <artifactId>spotless-maven-plugin</artifactId>
-        <version>3.11.0</version>
-        <configuration>
-          <java>
-            <palantirJavaFormat>
-              <version>${palantir-java-format.version}</version>
-            </palantirJavaFormat>
-            <removeUnusedImports/>
-          </java>
-          <lineEndings>UNIX</lineEndings>
-        </configuration>
-        <executions>
-          <execution>
-            <phase>process-sources</phase>
-            <goals>
-              <goal>check</goal>
-            </goals>
-          </execution>
-        </executions>
-      </plugin>
     </plugins>
   </build>
 
   <profiles>
+    <profile>
+      <!-- Static analysis, which takes several times as long as compiling: mvn -Plint test-compile. Error Prone runs in
+           Maven's JVM, and needs the exports in .mvn/jvm.config. -->
+      <id>lint</id>
+      <build>
+        <!-- The compiler would skip the classes that a build without this profile has left. -->
+        <directory>${project.basedir}/target/lint</directory>
+        <plugins>
+          <plugin>
+            <artifactId>maven-compiler-plugin</artifactId>
+            <configuration>
+              <compilerArgs combine.children="append">
+                <arg>-XDcompilePolicy=simple</arg>
+                <arg>--should-stop=ifError=FLOW</arg>
+                <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/generated(-test)?-sources/.* -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -Xep:EffectivelyPrivate:OFF</arg>
+              </compilerArgs>
+              <annotationProcessorPaths combine.children="append">
+                <path>
+                  <groupId>com.google.errorprone</groupId>
+                  <artifactId>error_prone_core</artifactId>
+                  <version>${error-prone.version}</version>
+                </path>
+                <path>
+                  <groupId>com.uber.nullaway</groupId>
+                  <artifactId>nullaway</artifactId>
+                  <version>${nullaway.version}</version>
+                </path>
+              </annotationProcessorPaths>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- Records which lines the tests run. The module "packaging" writes the report for all modules. -->
+      <id>coverage</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.jacoco</groupId>
+            <artifactId>jacoco-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>prepare-agent</goal>
+                </goals>
+                <configuration>
+                  <propertyName>test.coverage.args</propertyName>
+                  <includes>
+                    <include>io.etcdagent.*</include>
+                  </includes>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- Tests the classes of an earlier build, which the jobs of packaging/test.sh share. -->
+      <id>prebuilt</id>
+      <properties>
+        <enforcer.skip>true</enforcer.skip>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-compiler-plugin</artifactId>
+            <configuration>
+              <skipMain>true</skipMain>
+              <skip>true</skip>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
     <profile>
       <id>jdk17</id>
       <activation>
@@ -399,7 +449,6 @@
       </activation>
       <properties>
         <test.jvm.args>-XX:+UseSerialGC</test.jvm.args>
-        <compiler.jvm.arg>-XX:TieredStopAtLevel=1</compiler.jvm.arg>
       </properties>
     </profile>
     <profile>
@@ -410,7 +459,6 @@
       <properties>
         <!-- Suppresses expected warnings: Netty loads native code, and protobuf 3 uses sun.misc.Unsafe. -->
         <test.jvm.args>--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</test.jvm.args>
-        <compiler.jvm.arg>--sun-misc-unsafe-memory-access=allow</compiler.jvm.arg>
       </properties>
     </profile>
   </profiles>

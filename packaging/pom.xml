@@ -96,6 +96,47 @@
 
   <profiles>
     <profile>
+      <!-- Writes target/site/jacoco-aggregate. The report covers only the modules that are direct dependencies. -->
+      <id>coverage</id>
+      <dependencies>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-protocol</artifactId>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-systemd</artifactId>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-datadir</artifactId>
+        </dependency>
+      </dependencies>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.jacoco</groupId>
+            <artifactId>jacoco-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>report</id>
+                <phase>verify</phase>
+                <goals>
+                  <goal>report-aggregate</goal>
+                </goals>
+                <configuration>
+                  <excludes>
+                    <exclude>io/etcdagent/testkit/**</exclude>
+                    <exclude>**/*JsonAdapter.class</exclude>
+                  </excludes>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- Writes target/bom.json, which lists the jars of the image. release.sh derives the packages' SBOMs from it. -->
       <id>sbom</id>
       <build>

@@ -10,7 +10,8 @@ declare -A tool_packages=(
     [mvn]=maven [openssl]=openssl [curl]=curl [ps]=procps [flock]=util-linux [setsid]=util-linux
     [cc]="gcc libc6-dev" [ip]=iproute2 [debootstrap]=debootstrap [systemd-nspawn]=systemd-container
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
-    [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint [git]=git
+    [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint [git]=git [make]=make
+    [setpriv]=util-linux
 )
 
 log() { printf '%s\n' "$*" >&2; }
@@ -77,6 +78,8 @@ choose_jdk() {
     export JAVA_HOME=${preferred#* }
 }
 
+latest_jdk() { list_jdks | sort -rn -k 1,1 | sed -n '1s/^[0-9]* //p'; }
+
 # Prints the runtime of the package to test: "native" if this machine can build the native binary, or else "jvm".
 package_runtime() {
     if [ "$(uname -m)" = x86_64 ] && [[ $'\n'$(list_jdks) = *$'\n25 '* ]]; then echo native; else echo jvm; fi
@@ -87,6 +90,14 @@ java_options() {
     if [ "$(jdk_major "$JAVA_HOME")" -ge 24 ]; then
         printf '%s\n' --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow
     fi
+}
+
+# simulation_options JDK: prints the options that run the simulation on virtual threads, which is several times faster.
+# Prints nothing before JDK 24, where a virtual thread that holds a monitor pins its carrier thread.
+simulation_options() {
+    [ "$(jdk_major "$1")" -lt 24 ] || printf '%s\n' -Dsimulation.virtualThreads=true --add-opens=java.base/java.lang=ALL-UNNAMED \
+        --sun-misc-unsafe-memory-access=allow -Djdk.virtualThreadScheduler.parallelism=1 \
+        -Djdk.virtualThreadScheduler.maxPoolSize=1 -Djdk.trackAllThreads=false
 }
 
 # --- Missing tools -------------------------------------------------------------------------------
@@ -134,7 +145,7 @@ install_hint() {
     if is_debian_like; then
         printf 'install with: sudo apt-get install %s' "$1"
     elif has_command dnf; then
-        printf 'install with: sudo dnf install java-21-openjdk-devel maven openssl curl procps-ng util-linux python3 dpkg rpm-build'
+        printf 'install with: sudo dnf install java-21-openjdk-devel maven make openssl curl procps-ng util-linux python3 dpkg rpm-build'
     else
         printf 'Install JDK 17 or later, Maven 3.8.6 or later and the equivalents of these Debian packages, then retry.'
     fi
@@ -272,6 +283,13 @@ with_cache_lock() {
     (flock 9 && "$@") 9>"$cache/lock"
 }
 
+# Waits until no other test run or simulation of this user is active, and keeps them out until file descriptor 7 is
+# closed. Real clusters miss their deadlines on a machine that is busy.
+lock_machine() {
+    mkdir -p "$cache" && exec 7>"$cache/machine.lock" || exit 1
+    flock --nonblock 7 || { log "Waiting for another test run or simulation to finish" && flock 7; } || exit 1
+}
+
 # fetch_packages NAME SUITE VERSION PACKAGE…: unpacks the packages whose version starts with VERSION into the cache
 # directory NAME. The directory is renamed into place, so it is always complete.
 fetch_packages() (
@@ -341,9 +359,29 @@ image_is_current() {
 
 # build ARGUMENT…: runs Maven with these arguments, skipping the tests.
 build() {
-    log "Building etcd-agent, which takes a few minutes"
-    # Without jansi.noreset, Maven 3.8 prints escape sequences even in batch mode.
-    (cd "$root" && MAVEN_OPTS="${MAVEN_OPTS:-} -Djansi.noreset=true" mvn -B -q -T 2 -Dstyle.color=never -DskipTests -Dspotless.check.skip "$@") >&2 ||
-        die "the build failed"
+    log "Building etcd-agent, which takes about a minute"
+    # Maven only adds to these directories, so the jars of another version would stay on the class path.
+    rm -rf "$root"/packaging/target/{built,image,quickstart-lib}
+    (set -o pipefail && maven -T 1C -DskipTests "$@" | print_build_progress) || die "the build failed"
     touch "$root/packaging/target/built"
+}
+
+# Without jansi.noreset, Maven 3.8 prints escape sequences even in batch mode. Resumable downloads use a fixed temporary
+# file, which concurrent builds would share.
+maven() (
+    cd "$root" && MAVEN_OPTS="${MAVEN_OPTS:-} -Djansi.noreset=true" \
+        mvn -B -Dstyle.color=never -Daether.connector.resumeDownloads=false "$@"
+)
+
+# Reduces Maven's output to its problems and the steps that take time.
+print_build_progress() {
+    local line downloads=0
+    while IFS= read -r line; do
+        case $line in
+            '[INFO] Downloaded from '*) [ $((++downloads % 100)) != 0 ] || log "  downloaded $downloads files" ;;
+            '[INFO] Compiling '*) line=${line#*Compiling } && log "  compiling ${line%% with *}" ;;
+            '[INFO]'*) ;;
+            *) log "$line" ;;
+        esac
+    done
 }

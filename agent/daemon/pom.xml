@@ -109,8 +109,8 @@
     <faults>some</faults>
     <!-- Selects the cases for "some": any string, such as a commit hash. -->
     <faults.seed/>
-    <!-- Cluster tests spend half of their time waiting. -->
-    <forkCount>2</forkCount>
+    <!-- One JVM, and so at most one cluster, per core. -->
+    <forkCount>1C</forkCount>
     <!-- Most tests finish before C2 compilation pays off. The TLS property mirrors Main, and must be set before the
          first test that uses TLS. -->
     <test.module.args>-XX:TieredStopAtLevel=1 -Djdk.tls.rejectClientInitiatedRenegotiation=true -Dfaults=${faults} -Dfaults.seed=${faults.seed}</test.module.args>

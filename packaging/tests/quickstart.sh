@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Quickstart tests. Sourced by test.sh, after setup.sh. Each test prints its failures and returns a status.
+# Quickstart tests. Sourced by commands.sh, after setup.sh. Each test prints its failures and returns a status.
 # shellcheck disable=SC2154
 
 summary_pattern='^rolling restart: 3/3 members restarted, [1-9][0-9]* acknowledged writes, 0 lost, longest write stall [0-9]+ ms$'

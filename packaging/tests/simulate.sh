@@ -49,15 +49,11 @@ join_paths() { (IFS=: && printf '%s' "$*"); }
 
 # Sets the array "java" to the command that runs the copied classes.
 choose_java() {
-    local latest
-    latest=$(list_jdks | sort -rn -k 1,1 | head -n 1)
-    [ -n "$latest" ] || die "JDK 17 or later is required."
-    java=("${latest#* }/bin/java" -ea -XX:+UseSerialGC -Xmn64m -Xmx1g -cp "$(join_paths "$directory"/classes/*)")
-    # Before JDK 24, a virtual thread that holds a monitor pins its carrier thread.
-    [ "${latest%% *}" -lt 24 ] || java+=(
-        -Dsimulation.virtualThreads=true --add-opens java.base/java.lang=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow
-        -Djdk.virtualThreadScheduler.parallelism=1 -Djdk.virtualThreadScheduler.maxPoolSize=1 -Djdk.trackAllThreads=false
-    )
+    local jdk options
+    jdk=$(latest_jdk)
+    [ -n "$jdk" ] || die "JDK 17 or later is required."
+    mapfile -t options < <(simulation_options "$jdk")
+    java=("$jdk/bin/java" -ea -XX:+UseSerialGC -Xmn64m -Xmx1g "${options[@]}" -cp "$(join_paths "$directory"/classes/*)")
 }
 
 # run_worker INDEX: runs the seeds first + INDEX, first + INDEX + jobs, and so on.
@@ -75,6 +71,7 @@ run_worker() {
 
 run_workers() {
     local index pid pids=() status=0
+    lock_machine
     trap 'kill "${pids[@]}" 2>/dev/null; wait; exit 130' INT TERM HUP
     for ((index = 0; index < jobs; index++)); do
         run_worker "$index" &

@@ -34,7 +34,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -45,7 +44,6 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Regression tests for situations in which a {@link DisasterSchedule} run found that the recovery advice did not repair
  * the cluster. They are scripted because the schedule that a seed produces changes with the code.
  */
-@Tag("long")
 class AdviceSimulationTest {
 
     private static final String JOIN_OTHER_CLUSTER = "recover --yes --override data-unusable --reason test";

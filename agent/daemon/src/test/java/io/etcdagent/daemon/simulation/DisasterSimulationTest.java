@@ -14,7 +14,6 @@ class DisasterSimulationTest {
 
     private static final int MAX_ATTEMPTS = 30;
 
-    @Tag("long")
     @Test
     void randomSchedule_preservesGuaranteesAndIsRepaired() {
         Statistics statistics = DisasterSchedule.newStatistics();

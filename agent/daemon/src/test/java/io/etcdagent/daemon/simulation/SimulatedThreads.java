@@ -18,7 +18,7 @@ record SimulatedThreads(Executor executor, BooleanSupplier monitorCheck) {
     /**
      * Returns virtual threads if the system property {@code simulation.virtualThreads} is true. Switching between them
      * needs no system call, provided that they share one carrier thread. They require JDK 24 or later, and the options
-     * in {@code packaging/tests/simulate.sh}.
+     * in {@code packaging/setup.sh}.
      */
     static SimulatedThreads create() {
         try {

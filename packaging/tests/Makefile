@@ -1,0 +1,166 @@
+# The jobs of packaging/test.sh, which runs make in an empty directory. Each job writes its result to a file of its name
+# there, so it runs at most once per run. A failed job does not stop make; run-job.sh skips the jobs that depend on it.
+
+tests := $(dir $(lastword $(MAKEFILE_LIST)))
+
+# --- Stages ----------------------------------------------------------------------------------------
+# A stage starts when the previous one has ended. Jobs that keep a CPU busy never share a stage with real clusters,
+# because elections and the agent's deadlines do not stretch on a busy machine. Jobs start in the order listed: fixtures
+# first, then unit and golden tests, then the longest.
+
+CPU_JOBS ?= $(shell nproc)
+CLUSTER_JOBS ?= $(CPU_JOBS)
+
+short_cpu := build etcd-3.5 promtool image-jvm unit lint simulation disasters style package-jvm
+short_clusters := golden hosts-jvm integration quickstart
+
+long_cpu := packages image image-tools generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+    unit-long unit-latest-jdk mutations simulation-long package-lint runner
+long_clusters := golden-long guard debian runbook integration-long integration-3.4 faults integration-extra upgrade \
+    power-cuts guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
+    five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
+# These jobs run five or more JVM agents.
+long_alone := double-failures quickstart-long
+
+.PHONY: short all list-short list-all
+stage = +exec $(MAKE) -f '$(tests)Makefile'
+
+short:
+	$(stage) -j $(CPU_JOBS) $(short_cpu)
+	$(stage) -j $(CLUSTER_JOBS) $(short_clusters)
+
+all: short
+	$(stage) -j $(CPU_JOBS) $(long_cpu)
+	$(stage) -j $(CLUSTER_JOBS) $(long_clusters)
+	$(stage) $(long_alone)
+
+list-short:
+	echo $(short_cpu) $(short_clusters)
+
+list-all: list-short
+	echo $(long_cpu) $(long_clusters) $(long_alone)
+
+# --- Jobs ------------------------------------------------------------------------------------------
+# Each recipe is: $(job) KIND MINUTES COMMAND. The kind selects the job's input files; see run-job.sh. MINUTES is its
+# timeout, and the commands are in commands.sh.
+
+job = exec bash '$(tests)run-job.sh' $@ '$^'
+
+# Fixtures
+
+etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
+	$(job) tool 15 provide_etcd $(@:etcd-%=%)
+promtool generator:
+	$(job) tool 15 provide_$@
+image image-jvm image-tools:
+	$(job) tool 15 provide_image $@
+build:
+	$(job) build 12 build package
+package-jvm: build
+	$(job) package 10 package jvm deb
+packages: build
+	$(job) package 35 package native jvm deb rpm
+
+# Static checks, and the test of this scheduler
+
+lint:
+	$(job) java 12 maven -ntp -Plint -Denforcer.skip test-compile
+style:
+	$(job) all 5 check_style
+package-lint: packages
+	$(job) all 15 check_packages
+runner:
+	$(job) all 5 bash packaging/tests/runner-test.sh
+
+# Java tests without etcd
+
+simulation_tests := **/simulation/*Test
+unit_tests := *Test,!$(simulation_tests)
+with_long := -DexcludedGroups=none
+only_long := $(with_long) -Dgroups=long
+
+unit: build
+	$(job) java 10 java_tests '$(unit_tests)'
+unit-long: build
+	$(job) java 15 java_tests '$(unit_tests)' $(only_long)
+unit-latest-jdk: build
+	$(job) java 10 on_latest_jdk java_tests '$(unit_tests)'
+simulation: build
+	$(job) java 15 simulation_tests '$(simulation_tests),!DisasterSimulationTest'
+disasters: build
+	$(job) java 10 simulation_tests DisasterSimulationTest
+simulation-long: build
+	$(job) java 30 simulation_tests '$(simulation_tests)' $(with_long) -Dsimulation.long=true
+mutations: build
+	$(job) java 30 java_tests 'SafetyRulesTest#simulation*' -Dsimulation.rules=all
+
+# Java tests with a real etcd
+
+# The short run leaves these to the simulation, the golden tests and the test hosts, which run the same operations.
+extra_tests := AgentRestartIT ClearAlarmIT HealthReportingIT JoinIT RebuildIT RecoverIT RollbackDetectorIT \
+    RolloutControlIT RolloutExecutionIT
+
+golden: build etcd-3.5
+	$(job) java 10 with_etcd 3.5 java_tests '*GoldenIT'
+golden-long: build etcd-3.5
+	$(job) java 10 with_etcd 3.5 java_tests '*GoldenIT' $(only_long)
+integration: build etcd-3.5 promtool
+	$(job) java 15 with_etcd 3.5 java_tests '*IT,!*GoldenIT,!FaultMatrixIT $(extra_tests:%=,!%)'
+integration-extra: build etcd-3.5 promtool
+	$(job) java 20 with_etcd 3.5 java_tests '$(extra_tests:%=%,)'
+integration-long: build etcd-3.5 promtool generator
+	$(job) java 45 with_generator with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT' $(only_long)
+integration-3.4: build etcd-3.4 promtool
+	$(job) java 45 on_latest_jdk with_etcd 3.4 java_tests '*IT'
+readers-3.7: build etcd-3.7
+	$(job) java 8 with_etcd 3.7 java_tests MvccStoreIT,WalReaderIT,DataReaderIT $(with_long)
+faults: build etcd-3.5
+	$(job) java 40 with_etcd 3.5 java_tests FaultMatrixIT -Dfaults=all
+double-failures: build etcd-3.5
+	$(job) java 15 with_etcd 3.5 java_tests RecoverMultipleFailuresIT $(with_long)
+
+quickstart: build etcd-3.5
+	$(job) all 4 test_quickstart
+quickstart-long: build etcd-3.4 etcd-3.5
+	$(job) all 12 test_concurrent_and_interrupted_quickstarts
+
+# The packages on hosts with a real systemd. The first argument of host_tests is the timeout of a scenario in seconds.
+
+native := packages image etcd-3.5
+
+hosts-jvm: package-jvm image-jvm etcd-3.5
+	$(job) hosts 20 host_tests 600 --runtime jvm
+debian: $(native) etcd-3.6
+	$(job) hosts 50 host_tests 300 --all
+kubespray: $(native)
+	$(job) hosts 7 host_tests 300 --etcd 3.5 --layout kubespray
+five-hosts: $(native) etcd-3.6
+	$(job) hosts 13 host_tests 300 --etcd 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
+hosts-3.3: $(native) etcd-3.3
+	$(job) hosts 6 host_tests 300 --etcd 3.3 rolling_restart_under_load
+hosts-3.7: $(native) etcd-3.7
+	$(job) hosts 11 host_tests 300 --etcd 3.7 rolling_restart_under_load backup_rehearsal_and_corruption
+layouts: $(native)
+	$(job) hosts 15 host_tests 300 --etcd 3.5 --suite layouts
+power-cuts: $(native)
+	$(job) hosts 22 host_tests 600 --suite power_cuts
+large-database: $(native)
+	$(job) hosts 18 host_tests 600 --etcd 3.5 --suite large_database
+guard: $(native)
+	$(job) hosts 40 host_tests 900 --suite guard
+guard-five: $(native)
+	$(job) hosts 30 host_tests 1650 --etcd 3.5 --hosts 5 guard_serializes_restarts
+security: $(native)
+	$(job) hosts 10 host_tests 300 --hosts 1 --suite security
+upgrade: $(native) etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7
+	$(job) hosts 30 host_tests 450 --suite upgrade
+membership-3.4 membership-3.7: membership-%: $(native) etcd-%
+	$(job) hosts 20 host_tests 600 --etcd $* --hosts 1 --suite membership
+package-hosts: $(native) image-tools
+	$(job) hosts 20 host_tests 900 --suite packages
+ansible: $(native) image-tools
+	$(job) hosts 30 host_tests 1500 --suite ansible
+runbook: $(native) image-tools etcd-3.5.37 etcd-3.6
+	$(job) hosts 50 host_tests 900 --etcd 3.5.37 --suite runbook
+regressions: $(native)
+	$(job) hosts 12 bash packaging/tests/hosts/cases.sh

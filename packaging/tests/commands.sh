@@ -1,0 +1,114 @@
+#!/usr/bin/env bash
+# Runs the command of a job in the Makefile. The current directory is the job's workspace, which is also $root.
+set -uo pipefail
+# shellcheck source=packaging/setup.sh
+. packaging/setup.sh
+
+# A process that outlives the job must not hold the machine's lock.
+exec 7>&-
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+# These functions write what they provide to the file "version", which is an input of the jobs that depend on them.
+
+provide_etcd() { "$(etcd_directory "$1")/etcd" --version | sed -n 1p | tee version; }
+provide_promtool() { "$(promtool_directory)/promtool" --version 2>&1 | sed -n 1p | tee version; }
+provide_generator() { "$(generator_directory)/openapi-python-client" --version | tee version; }
+
+provide_image() {
+    local packages=() directory
+    # 77 means skipped, as in Automake.
+    can_create_hosts || { log "test hosts require root on Debian" && return 77; }
+    # shellcheck source=packaging/tests/hosts/base.sh
+    . packaging/tests/hosts/base.sh
+    case $1 in
+        image-jvm) packages=("$java_package") ;;
+        image-tools) packages=("${tool_image_packages[@]}") ;;
+    esac
+    directory=$(base_directory "${packages[@]}") && sha256sum <"$directory/var/lib/dpkg/status" >version
+}
+
+# The job "build" has compiled exactly this source, whatever the times of the files say.
+use_build() { touch packaging/target/built; }
+
+package() { use_build && bash packaging/package.sh --uncompressed "$@"; }
+
+# --- Static checks ---------------------------------------------------------------------------------
+
+check_style() {
+    local status=0
+    maven -ntp -q spotless:check || status=1
+    shell_scripts | xargs shellcheck --external-sources || status=1
+    shellcheck --shell=sh packaging/packages/rpm/p* || status=1
+    check_unique_functions && return "$status"
+}
+
+# Prints the shell scripts, including those without a file extension.
+shell_scripts() {
+    find . -name target -prune -o -type f -exec awk 'FNR == 1 && /^#!.*sh$|^# shellcheck shell=/ { print FILENAME } { nextfile }' {} +
+}
+
+# The host tests source all suites into one shell, where a later function silently replaces one of the same name.
+check_unique_functions() {
+    local duplicates
+    duplicates=$(grep -ohE '^[a-z0-9_]+\(\)' packaging/setup.sh packaging/tests/hosts/*.sh | grep -vxE '(main|usage)\(\)' | sort | uniq -d)
+    [ -z "$duplicates" ] || die "defined more than once in the host tests: ${duplicates//$'\n'/ }"
+}
+
+# Only errors fail this job. The compression tags are suppressed, because test packages are built uncompressed.
+check_packages() {
+    lintian --allow-root --fail-on error --suppress-tags uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball \
+        packaging/target/etcd-agent*.deb &&
+        rpmlint --config packaging/packages/rpm/rpmlint.toml packaging/target/etcd-agent*.rpm
+}
+
+# --- Java tests ------------------------------------------------------------------------------------
+
+# java_tests PATTERN OPTION…: runs the matching unit or integration tests of all modules, in one JVM at a time. Only
+# --fail-never makes Maven test the modules that depend on a failed one. It then exits with 0, so its output decides.
+java_tests() {
+    local count
+    maven -ntp test -Pprebuilt --fail-never -DforkCount=1 -Dsurefire.failIfNoSpecifiedTests=false -Dtest="$1" "${@:2}" | tee maven.log
+    count=$(awk '/^\[[A-Z]+\] Tests run: .* Skipped: [0-9]+$/ { count += $4 - $NF } END { print count + 0 }' maven.log)
+    log "$count tests"
+    grep -qxF '[INFO] BUILD SUCCESS' maven.log && [ "$count" -gt 0 ]
+}
+
+simulation_tests() {
+    local jdk
+    jdk=$(latest_jdk)
+    java_tests "$@" -Djvm="$jdk/bin/java" -Dtest.jvm.args="-XX:+UseSerialGC $(simulation_options "$jdk" | xargs)"
+}
+
+# on_latest_jdk COMMAND…: covers newer Java versions than the one that the project is built for.
+on_latest_jdk() {
+    local jdk
+    jdk=$(latest_jdk)
+    "$@" -Djvm="$jdk/bin/java" -Dtest.jvm.args="$(JAVA_HOME=$jdk java_options | xargs)"
+}
+
+# with_etcd VERSION COMMAND…
+with_etcd() {
+    local etcd
+    etcd=$(etcd_directory "$1") && PATH=$etcd:$PATH:$(promtool_directory) ETCD_AGENT_TEST_ETCD_BIN=$etcd "${@:2}"
+}
+
+with_generator() { PATH=$PATH:$(generator_directory) "$@"; }
+
+# --- Quickstart and hosts --------------------------------------------------------------------------
+
+# shellcheck source=packaging/tests/quickstart.sh
+. packaging/tests/quickstart.sh
+
+test_quickstart() { use_build && with_temp_directory test_keep_option "$(etcd_directory 3.5)"; }
+
+test_concurrent_and_interrupted_quickstarts() {
+    use_build && test_concurrent_runs && with_temp_directory test_interrupt "$(etcd_directory 3.5)"
+}
+
+# host_tests SECONDS ARGUMENT…: ends before the job's timeout, so that the log lists the scenarios that were not run.
+host_tests() {
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-$1} bash packaging/tests/hosts/test.sh --limit $((TEST_JOB_MINUTES - 1)) "${@:2}"
+}
+
+"$@"

@@ -1,0 +1,88 @@
+#!/usr/bin/env bash
+# Tests that test.sh never reports a result that does not hold for the tree. Runs the real Makefile in a small tree, with
+# commands that only record that they ran.
+set -euo pipefail
+# shellcheck source=packaging/setup.sh
+. "$(dirname "$0")/../setup.sh"
+
+CONTROL=$(mktemp -d)
+trap 'rm -rf "$CONTROL"' EXIT
+export CONTROL XDG_CACHE_HOME=$CONTROL/cache CPU_JOBS=2 CLUSTER_JOBS=2 CI=true
+unset TEST_SELECTED_JOB
+
+create_tree() {
+    mkdir -p "$CONTROL"/tree/{module/src/{main,test},packaging/tests/hosts}
+    (cd "$root" && cp --parents .gitignore packaging/{setup.sh,test.sh,tests/{Makefile,run-job.sh}} "$CONTROL/tree")
+    cd "$CONTROL/tree"
+    cat >packaging/tests/commands.sh <<'END'
+echo "${PWD##*/}" >>"$CONTROL/ran"
+[ ! -e "$CONTROL/${PWD##*/}" ] || . "$CONTROL/${PWD##*/}"
+END
+}
+
+# run STATUS ARGUMENT…
+run() {
+    local status=0
+    : >"$CONTROL/ran"
+    bash packaging/test.sh "${@:2}" >"$CONTROL/output" 2>&1 || status=$?
+    [ "$status" = "$1" ] || fail "expected exit status $1, got $status"
+}
+
+fail() { cat "$CONTROL/output" && die "line ${BASH_LINENO[1]}: $1"; }
+ran() { for name; do [ "$(grep -cx "$name" "$CONTROL/ran")" = 1 ] || fail "$name did not run exactly once"; done; }
+did_not_run() { for name; do ! grep -qx "$name" "$CONTROL/ran" || fail "$name ran"; done; }
+printed() { grep -qE "$1" "$CONTROL/output" || fail "the output lacks: $1"; }
+
+test_failure_stops_only_dependent_jobs_and_is_remembered() {
+    echo 'exit 1' | tee "$CONTROL/unit" >"$CONTROL/package-jvm"
+    run 1 && ran unit package-jvm integration && did_not_run hosts-jvm
+    rm "$CONTROL"/{unit,package-jvm}
+    run 0 && ran unit hosts-jvm && did_not_run build integration && printed 'unit: failed, with the same inputs'
+}
+
+test_change_invalidates_only_dependent_jobs() {
+    echo 1 >module/src/main/A.java && run 0 && ran build lint unit hosts-jvm
+    echo 1 >module/src/test/ATest.java && run 0 && ran build unit && did_not_run hosts-jvm
+    # The results of the tests hold again, but the output of the build has been replaced.
+    rm module/src/test/ATest.java && run 0 && ran build package-jvm && did_not_run unit
+    echo 1 >packaging/tests/hosts/a.sh && run 0 && ran style hosts-jvm && did_not_run build unit
+    echo 'echo 2 >version' >"$CONTROL/etcd-3.5" && run 0 && ran integration && did_not_run unit
+}
+
+test_part_of_job_can_only_revoke_its_result() {
+    echo 'exit 1' >"$CONTROL/lint" && run 1 --job lint part
+    rm "$CONTROL/lint" && run 0 --job lint part
+    run 0 && ran lint
+}
+
+test_skipped_job_fails_only_in_ci() {
+    echo 'exit 77' >"$CONTROL/image-jvm"
+    run 1 --job hosts-jvm
+    CI='' run 0 --job hosts-jvm && did_not_run hosts-jvm && printed '2 skipped'
+    rm "$CONTROL/image-jvm"
+}
+
+# test_interrupted_run_stops_its_jobs_and_resumes SIGNAL
+test_interrupted_run_stops_its_jobs_and_resumes() {
+    local pid
+    echo "$1" >module/src/main/A.java
+    rm -f "$CONTROL/pid"
+    # shellcheck disable=SC2016 # expanded by the job
+    echo 'echo $$ >"$CONTROL/pid" && exec sleep infinity' >"$CONTROL/golden"
+    bash packaging/test.sh >"$CONTROL/output" 2>&1 &
+    pid=$!
+    await 120 test -s "$CONTROL/pid"
+    kill -s "$1" "$pid"
+    ! wait "$pid" 2>/dev/null || fail "the interrupted run succeeded"
+    await 60 test ! -e "/proc/$(cat "$CONTROL/pid")" || fail "the job is still running"
+    rm "$CONTROL/golden"
+    run 0 && ran golden && did_not_run unit && printed 'golden: interrupted, with the same inputs'
+}
+
+create_tree
+test_failure_stops_only_dependent_jobs_and_is_remembered
+test_change_invalidates_only_dependent_jobs
+test_part_of_job_can_only_revoke_its_result
+test_skipped_job_fails_only_in_ci
+test_interrupted_run_stops_its_jobs_and_resumes TERM
+test_interrupted_run_stops_its_jobs_and_resumes KILL
