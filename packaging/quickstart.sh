@@ -64,7 +64,7 @@ start() {
     cd "$work" || exit
     # shellcheck disable=SC2046 # split into options
     TMPDIR=$work ETCD_AGENT_TEST_ETCD_BIN=$etcd "$JAVA_HOME/bin/java" $(java_options) -XX:+UseSerialGC -Xmx512m \
-        -XX:-UsePerfData -Djava.io.tmpdir="$work" \
+        -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.io.tmpdir="$work" \
         -cp "$target/classes:$target/image/lib/*:$target/quickstart-lib/*" io.etcdagent.packaging.quickstart.Quickstart \
         "$target/image" "$@"
 }

@@ -96,10 +96,10 @@ public final class Workload implements AutoCloseable {
 
     /** Waits until each writer has {@code count} more acknowledged writes. */
     public void awaitMoreWrites(int count, Duration timeout) {
-        for (Writer writer : writers) {
-            int target = writer.acknowledgedCount() + count;
-            Await.until(count + " more writes are acknowledged", timeout, () -> writer.acknowledgedCount() >= target);
-        }
+        Map<Writer, Integer> targets = new HashMap<>();
+        writers.forEach(writer -> targets.put(writer, writer.acknowledgedCount() + count));
+        targets.forEach((writer, target) -> Await.until(
+                count + " more writes are acknowledged", timeout, () -> writer.acknowledgedCount() >= target));
     }
 
     /**

@@ -22,16 +22,12 @@ import java.util.concurrent.TimeUnit;
 record DemoCluster(Path image, TestAgents agents) {
 
     private static final int WRITERS = 4;
-    private static final Duration TIMEOUT = Duration.ofSeconds(60);
-
-    /** The number of writes before the measurement, to exclude the workload's JIT warm-up. */
-    private static final int WARM_UP_WRITES = 500;
 
     /** Starts the members and their agents, with production timeouts and with fsync enabled. */
     static DemoCluster start(Path image, int members) {
         AgentProgram agent =
                 AgentProgram.fromExecutable(image.resolve("bin/etcd-agent"), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
-        DemoCluster cluster = new DemoCluster(
+        return new DemoCluster(
                 image,
                 TestAgents.start(AgentsSetup.of(members)
                         .withProgram(agent)
@@ -42,10 +38,6 @@ record DemoCluster(Path image, TestAgents agents) {
                                 "1000",
                                 "ETCD_UNSAFE_NO_FSYNC",
                                 "false"))));
-        try (Workload workload = cluster.startWorkload()) {
-            workload.awaitMoreWrites(WARM_UP_WRITES, TIMEOUT);
-        }
-        return cluster;
     }
 
     /** Starts unthrottled writers. */

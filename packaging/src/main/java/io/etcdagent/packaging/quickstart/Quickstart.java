@@ -20,8 +20,8 @@ import java.util.stream.Collectors;
  */
 final class Quickstart {
 
-    /** The number of writes to wait for before and after the restart. */
-    private static final int BASELINE_WRITES = 300;
+    /** The number of writes per writer to wait for in the warm-up, and before and after the restart. */
+    private static final int BASELINE_WRITES = 50;
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -32,12 +32,21 @@ final class Quickstart {
         System.out.println("Starting a " + members + "-member cluster (etcd " + EtcdBinaries.version()
                 + ") with one agent per member");
         DemoCluster cluster = DemoCluster.start(Path.of(args[0]), members);
+        System.out.println("The cluster is healthy. Starting the write load");
+        warmUp(cluster);
         Report report = rollingRestart(cluster);
         if (List.of(args).contains("keep")) {
             printUsage(cluster);
         }
         report.lines().forEach(System.out::println);
         System.exit(report.problems().isEmpty() ? 0 : 1);
+    }
+
+    /** Loads the client's classes, which would otherwise count as a write stall. */
+    private static void warmUp(DemoCluster cluster) {
+        try (Workload workload = cluster.startWorkload()) {
+            workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
+        }
     }
 
     private static Report rollingRestart(DemoCluster cluster) throws IOException, InterruptedException {
@@ -57,6 +66,7 @@ final class Quickstart {
                 }
             }
             workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
+            System.out.println("\nReading back every acknowledged write from each member");
             // Reads from every member, which also verifies that all are healthy again.
             int lost = workload.stopAndFindLostWrites().size();
             List<Report.Row> rows = new ArrayList<>();
