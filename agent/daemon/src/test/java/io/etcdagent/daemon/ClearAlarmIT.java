@@ -43,17 +43,19 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import java.util.function.IntFunction;
+import java.util.function.IntUnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests clearing the NOSPACE alarm with three real agents. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
@@ -71,6 +73,9 @@ final class ClearAlarmIT {
     private final Keys keys = new Keys("/etcd-agent");
     private TestAgents agents;
 
+    @RegisterExtension
+    final AfterEachCallback cleanup = this::resetOrReplaceCluster;
+
     @BeforeAll
     void startAgents() {
         agents = TestAgents.start(AgentsSetup.of(3)
@@ -78,9 +83,24 @@ final class ClearAlarmIT {
                 .withEmbedded(InProcessAgent::start));
     }
 
-    /** Leaves the cluster empty and writable for the next test. */
-    @AfterEach
-    void resetCluster() throws AgentException {
+    /** A failed test can leave an alarm that no single agent can clear, so its cluster is not reused. */
+    private void resetOrReplaceCluster(ExtensionContext context) throws AgentException {
+        boolean reusable = false;
+        try {
+            if (context.getExecutionException().isEmpty()) {
+                resetCluster();
+                reusable = true;
+            }
+        } finally {
+            if (!reusable) {
+                agents.close();
+                startAgents();
+            }
+        }
+    }
+
+    /** Leaves the cluster writable for the next test. */
+    private void resetCluster() throws AgentException {
         agents.all().forEach(TestAgent::awaitResponding);
         if (!alarms().isEmpty()) {
             etcdctl().run("del", "--prefix", "/fill");
@@ -109,31 +129,37 @@ final class ClearAlarmIT {
         return new Etcdctl(agents.get(0).endpoint());
     }
 
-    /** Overwrites one key until the quota is exceeded, so that compaction frees nearly everything. */
+    /**
+     * Overwrites the same keys until the quota is exceeded, so that compaction frees most of the space. Enough data
+     * remains that a few free pages do not make a member worth defragmenting again.
+     */
     private void fillWithHistory() {
-        fill(number -> Transaction.begin().put("/fill", VALUE));
+        fill(number -> number % 4);
     }
 
     /** Writes new keys until the quota is exceeded, so that compaction frees nothing. */
     private void fillWithKeys() {
-        fill(number -> {
-            Transaction transaction = Transaction.begin();
-            for (int i = 0; i < 20; i++) {
-                transaction = transaction.put("/fill/" + number + "/" + i, SMALL_VALUE);
-            }
-            return transaction;
-        });
+        fill(number -> number);
     }
 
-    private void fill(IntFunction<Transaction> transactionFactory) {
+    /**
+     * Uses small values, so that all database files grow alike. Each member commits on its own timer, and each commit
+     * copies the latest values to new pages. With large values, one file can reach the quota while another is still too
+     * small to need defragmentation.
+     */
+    private void fill(IntUnaryOperator keyGroup) {
         Await.until(
                 "all agents have reported their disk space",
                 TIMEOUT,
                 () -> etcdctl().keys(keys.prefix() + "/disk-space/").size() == 3);
         boolean full = false;
         for (int number = 0; !full; number++) {
+            Transaction transaction = Transaction.begin();
+            for (int i = 0; i < 20; i++) {
+                transaction = transaction.put("/fill/" + keyGroup.applyAsInt(number) + "/" + i, SMALL_VALUE);
+            }
             try {
-                member().commit(transactionFactory.apply(number), TIMEOUT);
+                member().commit(transaction, TIMEOUT);
             } catch (EtcdException e) {
                 assertEquals(EtcdException.Kind.NO_SPACE, e.kind(), e.getMessage());
                 full = true;
@@ -308,6 +334,12 @@ final class ClearAlarmIT {
     void clear_unknownDiskSpace_defragmentsOnlyLocalMember() throws Exception {
         fillWithHistory();
         for (TestAgent agent : List.of(agents.get(1), agents.get(2))) {
+            // A member with a tenth of its quota free would be skipped without failing the disk space gate.
+            Await.until(
+                    "the database of " + agent.name() + " is nearly full",
+                    TIMEOUT,
+                    () -> connections.get(agent.endpoint()).status(TIMEOUT),
+                    status -> status.dbSize() > QUOTA - QUOTA / 10);
             agent.restart();
             agent.awaitReady();
         }
