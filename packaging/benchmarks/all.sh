@@ -14,6 +14,7 @@ Builds the packages and runs these benchmarks with their default options. Each h
   control.sh     health request latency over the Unix socket and over TLS, compared with etcdctl
 As root on Debian, also runs these on three hosts with a real systemd:
   rollout.sh     rollout duration and write stalls, compared with a loop of systemctl and etcdctl; recovery duration
+  guard.sh       the guard's delay of jobs that need no lock, compared with a restart without the guard
   footprint.sh   memory, CPU, time to READY, and package size
   large.sh       backups, recoveries and checks of a 1 GiB database, compared with etcdctl and openssl
 A benchmark fails if writes are lost, but not if it misses a performance target.
@@ -31,6 +32,7 @@ bash "$here/inspect.sh"
 bash "$here/control.sh"
 if can_create_hosts; then
     bash "$here/rollout.sh"
+    bash "$here/guard.sh"
     bash "$here/footprint.sh"
     bash "$here/large.sh"
 else

@@ -5,9 +5,6 @@
 
 guard_rounds=${GUARD_ROUNDS:-20}
 
-# The maximum time that the guard may delay a job that needs no lock, in milliseconds.
-guard_max_delay=${GUARD_MAX_DELAY:-1000}
-
 scenario_guard_serializes_restarts() {
     local round stalls=()
     assert for_each_host enable_guard || return 1
@@ -51,18 +48,19 @@ scenario_guard_treats_stop_as_maintenance() {
 
 # host1 is stopped for maintenance throughout, so any job on host2 that is not exempt would wait.
 scenario_guard_never_traps_operator() {
-    assert for_each_host enable_guard && assert exits_with 0 ctl host1 stop && assert guard_was_fast host1 "the agent's operation" || return 1
+    local since=$EPOCHREALTIME
+    assert for_each_host enable_guard && assert exits_with 0 ctl host1 stop && assert guard_did_not_wait host1 "the agent's operation" || return 1
 
-    assert on_host host2 systemctl stop etcd-agent && assert on_host host2 systemctl stop etcd && assert guard_was_fast host2 'no agent' &&
+    assert on_host host2 systemctl stop etcd-agent && assert on_host host2 systemctl stop etcd && assert guard_did_not_wait host2 'no agent' &&
         assert await 60 api_reports host3 /v1/health '"verdict":"unavailable"' && assert on_host host3 systemctl stop etcd &&
-        assert guard_was_fast host3 'no quorum' && assert on_host host3 systemctl start --no-block etcd &&
+        assert guard_did_not_wait host3 'no quorum' && assert on_host host3 systemctl start --no-block etcd &&
         assert on_host host2 systemctl start etcd etcd-agent && assert await_serving host2 || return 1
 
     assert on_host host2 systemctl kill -s KILL etcd && assert await 60 etcd_was_auto_restarted host2 && assert await_serving host2 &&
-        assert guard_was_fast host2 'a crash' || return 1
+        assert guard_did_not_wait host2 'a crash' || return 1
 
     assert on_host host2 systemctl kill -s STOP etcd && assert await 60 api_reports host2 /v1/health '"verdict":"unavailable"' &&
-        assert restart_etcd host2 && assert await_serving host2 && assert guard_was_fast host2 'a frozen member' || return 1
+        assert restart_etcd host2 && assert await_serving host2 && assert guard_did_not_wait host2 'a frozen member' || return 1
 
     assert queue_restart host2 && assert on_host host2 timeout 60 systemctl restart --job-mode=ignore-dependencies etcd &&
         assert wait_for_background && assert await_serving host2 || return 1
@@ -70,7 +68,8 @@ scenario_guard_never_traps_operator() {
     assert queue_restart host2 && assert on_host host2 systemctl --no-block poweroff &&
         assert await 60 has_exited "$(cat "$hosts_work/host2/nspawn")" && assert complete_reboot host2 && assert await_serving host2 || return 1
 
-    assert on_host host2 systemctl --no-block poweroff && assert complete_reboot host2 && assert guard_was_fast_in_previous_boot host2 'a poweroff' || return 1
+    since=$EPOCHREALTIME
+    assert on_host host2 systemctl --no-block poweroff && assert complete_reboot host2 && assert guard_did_not_wait_in_previous_boot host2 'a poweroff' || return 1
 
     # Several members were stopped deliberately, so only the writes are checked.
     assert exits_with 0 ctl host1 start && assert await_idle_cluster && assert collect_report && assert grep -qx 'lost 0' <<<"$report" || return 1
@@ -186,25 +185,32 @@ guard_status_has_reason() {
     [[ $output = *'was canceled'* ]]
 }
 
-# guard_was_fast HOST CASE: checks how long the guard's latest stop delayed etcd's job.
-guard_was_fast() {
+# guard_did_not_wait HOST CASE: succeeds if the guard has run, and has made no job wait after the time $since.
+guard_did_not_wait() {
     local start end
     start=$(on_host "$1" systemctl show -P ActiveExitTimestampMonotonic etcd-agent-guard)
     end=$(on_host "$1" systemctl show -P InactiveEnterTimestampMonotonic etcd-agent-guard)
-    check_delay "$2" "$start" "$end"
+    record_delay "$2" "$start" "$end" && guard_logged_no_wait "$1"
 }
 
-# guard_was_fast_in_previous_boot HOST CASE: like guard_was_fast, but reads the stop job's times from the journal.
-guard_was_fast_in_previous_boot() {
+# guard_did_not_wait_in_previous_boot HOST CASE: like guard_did_not_wait, but reads the stop job's times from the journal.
+guard_did_not_wait_in_previous_boot() {
     # shellcheck disable=SC2046 # split into the two timestamps
-    check_delay "$2" $(on_host "$1" journalctl -b -1 -n 2 -o export UNIT=etcd-agent-guard.service JOB_TYPE=stop | sed -n 's/^_SOURCE_REALTIME_TIMESTAMP=//p')
+    record_delay "$2" $(on_host "$1" journalctl -b -1 -n 2 -o export UNIT=etcd-agent-guard.service JOB_TYPE=stop | sed -n 's/^_SOURCE_REALTIME_TIMESTAMP=//p') &&
+        guard_logged_no_wait "$1"
 }
 
-# check_delay CASE START END: the times are in microseconds.
-check_delay() {
+guard_logged_no_wait() {
+    on_host "$1" journalctl --sync && exits_with 0 on_host "$1" journalctl -o cat -t etcd-agent-guard --since "@${since/,/.}" &&
+        output_lacks 'is waiting'
+}
+
+# record_delay CASE START END: saves the delay for benchmarks/guard.sh. The times are in microseconds.
+record_delay() {
     [ $# = 3 ] && [ "$2" -gt 0 ] && [ "$3" -ge "$2" ] || fail "the guard did not run for $1" || return 1
-    log "    delay for $1: $((($3 - $2) / 1000)) ms"
-    [ $((($3 - $2) / 1000)) -lt "$guard_max_delay" ]
+    printf '%s\t%s\n' "$1" $((($3 - $2) / 1000)) >>"$hosts_work/guard-delays"
+    # A request that hangs until one of the agent's timeouts leaves no trace in the guard's log.
+    [ $(($3 - $2)) -lt 10000000 ] || fail "the guard hung for $1"
 }
 
 # queue_restart HOST: restarts etcd in the background, and returns when the guard reports that the job is waiting.

@@ -91,12 +91,14 @@ class CommandTest {
 
     @Test
     void run_grandchildHoldsPipes_doesNotWait() throws Exception {
-        long start = System.nanoTime();
         Command.Result result = shell("sleep 600 & echo $!", TIMEOUT).run();
-        Duration elapsed = Duration.ofNanos(System.nanoTime() - start);
-        ProcessHandle.of(Long.parseLong(result.stdout().strip())).ifPresent(ProcessHandle::destroyForcibly);
 
-        assertTrue(elapsed.toSeconds() < 60, elapsed.toString());
+        long grandchild = Long.parseLong(result.stdout().strip());
+        try {
+            assertTrue(Files.exists(Path.of("/proc/" + grandchild + "/fd/1")), "the grandchild has closed the pipe");
+        } finally {
+            ProcessHandle.of(grandchild).ifPresent(ProcessHandle::destroyForcibly);
+        }
     }
 
     @Test

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.MemberId;
@@ -107,7 +108,7 @@ class ClusterProbeIT {
     }
 
     @Test
-    void observe_noQuorum_returnsStaleListWithinTimeout(LocalCluster cluster) throws Exception {
+    void observe_noQuorum_returnsStaleList(LocalCluster cluster) throws Exception {
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory)) {
             observer.awaitConfirmedView(TIMEOUT);
             cluster.member(1).kill();
@@ -117,7 +118,7 @@ class ClusterProbeIT {
             ClusterView view = Await.until(
                     "the cluster is unavailable",
                     TIMEOUT,
-                    () -> observeWithinTimeout(observer),
+                    () -> observeWithoutHanging(observer),
                     candidate -> TestObserver.report(candidate).cluster().verdict() == Verdict.UNAVAILABLE);
 
             HealthReport report = TestObserver.report(view);
@@ -132,7 +133,7 @@ class ClusterProbeIT {
     }
 
     @Test
-    void observe_hungMember_reportsOtherMembersWithinTimeout(LocalCluster cluster) throws Exception {
+    void observe_hungMember_reportsOtherMembers(LocalCluster cluster) throws Exception {
         EtcdProcess hung = cluster.followers().get(0);
         try (TestObserver localObserver = TestObserver.forMember(hung, newStateDirectory());
                 TestObserver remoteObserver = TestObserver.forMember(cluster.leader(), newStateDirectory())) {
@@ -141,7 +142,7 @@ class ClusterProbeIT {
             hung.pause();
 
             for (TestObserver observer : List.of(localObserver, remoteObserver)) {
-                ClusterView view = awaitSingleReason(() -> observeWithinTimeout(observer));
+                ClusterView view = awaitSingleReason(() -> observeWithoutHanging(observer));
 
                 assertFalse(view.isListStale());
                 assertEquals(ALL_MEMBERS, names(view));
@@ -195,13 +196,8 @@ class ClusterProbeIT {
         assertEquals(1, report.members().stream().filter(MemberHealth::leader).count());
     }
 
-    private static ClusterView observeWithinTimeout(TestObserver observer) throws InterruptedException {
-        long startNanos = System.nanoTime();
-        ClusterView view = observer.observe();
-        Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
-        // Allow for scheduling delays on a loaded machine.
-        assertTrue(elapsed.compareTo(ClusterProbe.PROBE_TIMEOUT.plusSeconds(20)) < 0, "took " + elapsed);
-        return view;
+    private static ClusterView observeWithoutHanging(TestObserver observer) {
+        return assertTimeoutPreemptively(ClusterProbe.PROBE_TIMEOUT.plusSeconds(20), observer::observe);
     }
 
     private static Set<String> names(ClusterView view) {

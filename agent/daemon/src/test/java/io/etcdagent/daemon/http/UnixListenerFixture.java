@@ -58,10 +58,7 @@ public final class UnixListenerFixture implements AutoCloseable {
         return new UnixListenerFixture(HttpServer.Limits.local());
     }
 
-    /**
-     * Returns limits with few connections, frequent heartbeats and timeouts that do not expire during a test. The
-     * shutdown grace period is long enough for a test to detect whether {@code close} waits for it to elapse.
-     */
+    /** Returns limits with few connections, frequent heartbeats and timeouts that do not expire during a test. */
     public static HttpServer.Limits longTimeouts() {
         return limits(MAX_CONNECTIONS, LONG_TIMEOUT, Duration.ofMillis(100));
     }
@@ -76,7 +73,18 @@ public final class UnixListenerFixture implements AutoCloseable {
         return limits(10, Duration.ofSeconds(3), Duration.ofMillis(100));
     }
 
+    /** Returns limits under which code that waits for a timeout, a heartbeat or the shutdown grace period hangs. */
+    static HttpServer.Limits noTimers() {
+        // Longer than any wait of a test, but a failed test must still be able to close the listener.
+        Duration never = LONG_TIMEOUT.multipliedBy(4);
+        return limits(MAX_CONNECTIONS, new HttpServer.Timeouts(never, never, never, never));
+    }
+
     private static HttpServer.Limits limits(int connections, Duration timeout, Duration heartbeat) {
+        return limits(connections, new HttpServer.Timeouts(timeout, timeout, heartbeat, Duration.ofSeconds(20)));
+    }
+
+    private static HttpServer.Limits limits(int connections, HttpServer.Timeouts timeouts) {
         HttpServer.Limits defaults = HttpServer.Limits.local();
         return new HttpServer.Limits(
                 connections,
@@ -84,7 +92,7 @@ public final class UnixListenerFixture implements AutoCloseable {
                 defaults.maxStreamsPerClient(),
                 defaults.maxUnboundedBodies(),
                 defaults.maxBoundedBodies(),
-                new HttpServer.Timeouts(timeout, timeout, heartbeat, Duration.ofSeconds(20)));
+                timeouts);
     }
 
     public Curl.Result curl(String... arguments) throws IOException, InterruptedException {
