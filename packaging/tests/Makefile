@@ -11,11 +11,13 @@ tests := $(dir $(lastword $(MAKEFILE_LIST)))
 CPU_JOBS ?= $(shell nproc)
 CLUSTER_JOBS ?= $(CPU_JOBS)
 
-short_cpu := build etcd-3.5 promtool image-jvm unit lint simulation disasters style package-jvm
+# make postpones a job whose prerequisite is still running, so the build needs a stage before the unit tests.
+short_build := build etcd-3.5 promtool
+short_cpu := image-jvm unit lint simulation style disasters package-jvm
 short_clusters := golden hosts-jvm integration quickstart
 
 long_cpu := packages image image-tools generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
-    unit-long unit-latest-jdk mutations simulation-long package-lint runner
+    unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook integration-long integration-3.4 faults integration-extra upgrade \
     power-cuts guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
@@ -26,6 +28,7 @@ long_alone := double-failures quickstart-long
 stage = +exec $(MAKE) -f '$(tests)Makefile'
 
 short:
+	$(stage) -j $(CPU_JOBS) $(short_build)
 	$(stage) -j $(CPU_JOBS) $(short_cpu)
 	$(stage) -j $(CLUSTER_JOBS) $(short_clusters)
 
@@ -35,7 +38,7 @@ all: short
 	$(stage) $(long_alone)
 
 list-short:
-	echo $(short_cpu) $(short_clusters)
+	echo $(short_build) $(short_cpu) $(short_clusters)
 
 list-all: list-short
 	echo $(long_cpu) $(long_clusters) $(long_alone)
@@ -88,7 +91,7 @@ unit-latest-jdk: build
 simulation: build
 	$(job) java 15 simulation_tests '$(simulation_tests),!DisasterSimulationTest'
 disasters: build
-	$(job) java 10 simulation_tests DisasterSimulationTest
+	$(job) java 10 simulation_tests DisasterSimulationTest -Dsimulation.runs=200
 simulation-long: build
 	$(job) java 30 simulation_tests '$(simulation_tests)' $(with_long) -Dsimulation.long=true
 mutations: build
@@ -120,9 +123,9 @@ double-failures: build etcd-3.5
 	$(job) java 15 with_etcd 3.5 java_tests RecoverMultipleFailuresIT $(with_long)
 
 quickstart: build etcd-3.5
-	$(job) all 4 test_quickstart
+	$(job) java 4 test_quickstart
 quickstart-long: build etcd-3.4 etcd-3.5
-	$(job) all 12 test_concurrent_and_interrupted_quickstarts
+	$(job) java 12 test_concurrent_and_interrupted_quickstarts
 
 # The packages on hosts with a real systemd. The first argument of host_tests is the timeout of a scenario in seconds.
 
