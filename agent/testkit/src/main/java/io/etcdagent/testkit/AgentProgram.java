@@ -1,6 +1,5 @@
 package io.etcdagent.testkit;
 
-import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -44,10 +43,6 @@ public record AgentProgram(String mainClass, Map<String, String> environment, Li
                     "-XX:+UseSerialGC",
                     "-XX:TieredStopAtLevel=1",
                     "-Xmx64m"));
-            // Passes on JaCoCo's agent, so that the coverage includes the agents' processes.
-            ManagementFactory.getRuntimeMXBean().getInputArguments().stream()
-                    .filter(option -> option.startsWith("-javaagent:") && option.contains("jacoco"))
-                    .forEach(command::add);
             command.addAll(jvmOptions);
             command.addAll(List.of("-cp", System.getProperty("java.class.path")));
         }
