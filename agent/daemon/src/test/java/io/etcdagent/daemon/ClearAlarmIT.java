@@ -43,6 +43,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntUnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -137,9 +138,26 @@ final class ClearAlarmIT {
         fill(number -> number % 4);
     }
 
-    /** Writes new keys until the quota is exceeded, so that compaction frees nothing. */
-    private void fillWithKeys() {
-        fill(number -> number);
+    /**
+     * Writes new keys until they alone take more than 90% of the quota. One fill may not be enough: old history, and free
+     * pages whose number depends on the timing of etcd's commits, count toward the quota too.
+     */
+    private void fillWithKeys() throws EtcdException {
+        AtomicInteger nextGroup = new AtomicInteger();
+        fill(number -> nextGroup.getAndIncrement());
+        etcdctl().run("compact", "--physical", Long.toString(etcdctl().revision()));
+        while (defragmentAll() <= QUOTA - QUOTA / 12) {
+            etcdctl().run("alarm", "disarm");
+            fill(number -> nextGroup.getAndIncrement());
+        }
+    }
+
+    /** Returns the resulting size of the first member's database. */
+    private long defragmentAll() throws EtcdException {
+        for (TestAgent agent : agents.all()) {
+            connections.get(agent.endpoint()).defragment(TIMEOUT);
+        }
+        return member().status(TIMEOUT).dbSize();
     }
 
     /**
