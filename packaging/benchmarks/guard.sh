@@ -13,7 +13,7 @@ usage: bash packaging/benchmarks/guard.sh [--rounds N]
 
 Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh. Under write load,
 times 'systemctl restart etcd' on a follower without the guard. Then measures the delay that the guard adds to each job
-that needs no lock: an agent's operation, a stop without an agent or a quorum, the restart of a crashed or frozen member,
+that needs no lock: a stop, a restart without an agent or a quorum, the restart of a crashed or frozen member,
 and a poweroff. Prints the medians of three rounds (--rounds). The target is a delay of at most one second.
 
 The benchmark fails if writes are lost or a job waits for the lock, but not if it misses the target.

@@ -30,6 +30,7 @@ Packager:       The etcd-agent developers
 # The bundled libraries are private, so they must not satisfy the dependencies of other packages.
 AutoReqProv:    no
 Requires:       systemd >= 246
+Requires:       util-linux
 Recommends:     polkit
 Conflicts:      %{other_package}
 

@@ -29,32 +29,53 @@ scenario_guard_cancels_restart_with_broken_setting() {
         assert guard_reports host1 'preflight: ' && assert [ "$(etcd_pids)" = "$old_pids" ] && assert for_each_host repair_setting
 }
 
-scenario_guard_treats_stop_as_maintenance() {
-    local name old_pid
+scenario_guard_passes_stop_and_cancels_restart_that_costs_quorum() {
+    local old_pid since=$EPOCHREALTIME
     expected_down=(host1)
     old_pid=$(main_pid host2 etcd)
-    assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd || return 1
-    for name in "${cluster_hosts[@]}"; do assert await 30 health_mentions "$name" 'stop job for etcd.service via systemd' || return 1; done
-    assert add_drop_in host2 etcd-agent-guard.service '[Service]' Environment=GUARD_TIMEOUT=3 &&
-        assert exits_with 1 on_host host2 systemctl stop etcd && assert await 30 guard_is_active host2 && assert restart_is_canceled host2 &&
-        assert guard_reports host2 'is under maintenance' && assert remove_drop_ins host2 etcd-agent-guard.service || return 1
-    # A restart job replaces a waiting stop job, and a start job cancels the waiting job.
-    assert on_host host2 systemctl stop --no-block etcd && assert await 60 guard_is_waiting host2 &&
-        assert on_host host2 systemctl restart --no-block etcd && assert on_host host2 systemctl stop --no-block etcd &&
-        assert on_host host2 systemctl start etcd && assert await 30 guard_is_active host2 || return 1
-    assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert exits_with 3 on_host host1 systemctl is-active etcd &&
-        assert on_host host1 systemctl start etcd && assert await 30 guard_is_active host1
+    assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd && assert has_no_record &&
+        assert guard_did_not_wait host1 'a stop' || return 1
+    assert restart_is_canceled host2 && assert guard_logged_no_wait host2 && assert guard_reports host2 'would lose its quorum' &&
+        assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert on_host host1 systemctl start etcd && assert await 30 guard_is_active host1
 }
 
-# host1 is stopped for maintenance throughout, so any job on host2 that is not exempt would wait.
+scenario_guard_staggers_restarts_without_lock() {
+    local name since=$EPOCHREALTIME
+    assert for_each_host enable_guard && assert set_alarm ACTIVATE NOSPACE && assert restart_all_in_turn NOSPACE &&
+        assert set_alarm DEACTIVATE NOSPACE && assert await_idle_cluster || return 1
+    assert for_each_host give_agent_foreign_certificate && assert restart_all_in_turn 'No member serves this agent' || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert remove_drop_ins "$name" etcd-agent.service && assert on_host "$name" systemctl restart etcd-agent || return 1
+    done
+}
+
+# On etcd 3.4, a client without a role can raise an alarm of an unknown type, which leaves writes working.
+scenario_guard_ignores_unknown_alarm() {
+    local since=$EPOCHREALTIME
+    assert for_each_host enable_guard && assert set_alarm ACTIVATE 7 && assert restart_all_in_turn 'proceeds.' &&
+        assert await 60 is_lock_free && assert set_alarm DEACTIVATE 7
+}
+
+# The client stands in for one that a false agent has taken over.
+scenario_guard_distrusts_agent() {
+    local client
+    client=$(host_root host1)/usr/local/bin/etcd-agentctl
+    # shellcheck disable=SC2016 # expanded on the test host
+    printf '#!/bin/sh\necho "<0>forged by $(id -un)"\nexit 3\n' >"$client" && chmod 0755 "$client" || return 1
+    assert enable_guard host1 && assert restart_is_canceled host1 && assert rm "$client" && assert on_host host1 journalctl --sync &&
+        assert exits_with 0 on_host host1 journalctl -o cat -t etcd-agent-guard PRIORITY=6 && assert output_contains '<0>forged by etcd'
+}
+
+# host1 is down and holds the reboot lock throughout, so any job on host2 that is not exempt would wait.
 scenario_guard_never_traps_operator() {
     local since=$EPOCHREALTIME
-    assert for_each_host enable_guard && assert exits_with 0 ctl host1 stop && assert guard_did_not_wait host1 "the agent's operation" || return 1
+    assert for_each_host enable_guard && assert exits_with 0 ctl host1 reboot-lock acquire && assert on_host host1 systemctl stop etcd &&
+        assert guard_did_not_wait host1 'a stop' || return 1
 
-    assert on_host host2 systemctl stop etcd-agent && assert on_host host2 systemctl stop etcd && assert guard_did_not_wait host2 'no agent' &&
-        assert await 60 api_reports host3 /v1/health '"verdict":"unavailable"' && assert on_host host3 systemctl stop etcd &&
-        assert guard_did_not_wait host3 'no quorum' && assert on_host host3 systemctl start --no-block etcd &&
-        assert on_host host2 systemctl start etcd etcd-agent && assert await_serving host2 || return 1
+    assert on_host host2 systemctl stop etcd-agent && assert restart_etcd host2 && assert guard_did_not_wait host2 'no agent' &&
+        assert on_host host2 systemctl stop etcd && assert await 60 api_reports host3 /v1/health '"verdict":"unavailable"' &&
+        assert on_host host3 systemctl restart --no-block etcd && assert await 60 etcd_is_starting host3 &&
+        assert guard_did_not_wait host3 'no quorum' && assert on_host host2 systemctl start etcd etcd-agent && assert await_serving host2 || return 1
 
     assert on_host host2 systemctl kill -s KILL etcd && assert await 60 etcd_was_auto_restarted host2 && assert await_serving host2 &&
         assert guard_did_not_wait host2 'a crash' || return 1
@@ -64,6 +85,9 @@ scenario_guard_never_traps_operator() {
 
     assert queue_restart host2 && assert on_host host2 timeout 60 systemctl restart --job-mode=ignore-dependencies etcd &&
         assert wait_for_background && assert await_serving host2 || return 1
+
+    assert queue_restart host2 && assert on_host host2 timeout 60 systemctl stop etcd && assert wait_for_background &&
+        assert on_host host2 systemctl start etcd && assert await_serving host2 || return 1
 
     assert queue_restart host2 && assert on_host host2 systemctl --no-block poweroff &&
         assert await 60 has_exited "$(cat "$hosts_work/host2/nspawn")" && assert complete_reboot host2 && assert await_serving host2 || return 1
@@ -80,13 +104,13 @@ scenario_guard_never_traps_operator() {
 # The simulation covers the steps within the agent's operation, which are too short for a breakpoint.
 scenario_guard_survives_kills() {
     local phase old_pid
-    assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd || return 1
+    assert for_each_host enable_guard && assert exits_with 0 ctl host1 reboot-lock acquire || return 1
     old_pid=$(main_pid host2 etcd)
     assert queue_restart host2 && assert on_host host2 systemctl kill -s KILL etcd-agent-guard && wait_for_background &&
         assert [ "$exit_status" = 1 ] && assert await 30 guard_is_active host2 || return 1
     assert queue_restart host2 && assert kill_and_await_agent host2 && assert [ "$(main_pid host2 etcd)" = "$old_pid" ] &&
-        assert on_host host1 systemctl start etcd && wait_for_background && assert [ "$exit_status" = 0 ] &&
-        assert await_idle_cluster && assert verify_report host1 host2 && assert install_breakpoints host1 || return 1
+        assert exits_with 0 ctl host1 reboot-lock release && wait_for_background && assert [ "$exit_status" = 0 ] &&
+        assert await_idle_cluster && assert verify_report host2 && assert install_breakpoints host1 || return 1
     for phase in stop start started; do
         assert set_breakpoint host1 "$phase" && assert on_host host1 systemctl restart --no-block etcd && assert await 60 is_at_breakpoint host1 &&
             assert queue_restart host2 && assert kill_and_await_agent host1 && assert clear_breakpoint host1 && wait_for_background &&
@@ -126,15 +150,13 @@ scenario_guard_ignores_agent_package_changes() {
 }
 
 # host1 holds the disruption record, and a restart on host2 waits for it.
-scenario_guard_releases_record_on_agent_removal() {
+scenario_guard_cancels_waiting_job_on_agent_removal() {
     local old_pid
-    expected_down=(host1)
     old_pid=$(main_pid host2 etcd)
-    assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd && assert queue_restart host2 &&
+    assert for_each_host enable_guard && assert exits_with 0 ctl host1 reboot-lock acquire && assert queue_restart host2 &&
         assert install_agent host2 && assert remove_agent host2 && wait_for_background && assert [ "$exit_status" = 1 ] &&
         assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert exits_with 1 has_no_record || return 1
-    assert remove_agent host1 && assert has_no_record && assert exits_with 3 on_host host1 systemctl is-active etcd &&
-        assert on_host host1 systemctl start etcd && assert install_agent host1 && assert install_agent host2
+    assert exits_with 0 ctl host1 reboot-lock release && assert install_agent host2
 }
 
 # This scenario must run last, because the agent cannot be installed again after expose_boot_id.
@@ -143,7 +165,7 @@ scenario_guard_serializes_reboots() {
     expected_down=("${cluster_hosts[@]}")
     old_boot_ids=$(boot_ids)
     assert for_each_host enable_guard && assert for_each_host expose_boot_id && assert await_idle_cluster &&
-        assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster &&
+        assert for_each_host touch_unit_file && assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster &&
         assert boot_ids_changed "$old_boot_ids" && assert for_each_host guard_is_active
 }
 
@@ -152,10 +174,36 @@ guard_is_active() { on_host "$1" systemctl -q is-active etcd-agent-guard; }
 restart_etcd() { on_host "$1" systemctl restart etcd; }
 restart_etcd_twice() { on_host "$1" sh -c 'systemctl restart etcd && systemctl restart etcd'; }
 reboot_host() { on_host "$1" shutdown -r now; }
+touch_unit_file() { on_host "$1" touch /lib/systemd/system/etcd.service; }
+etcd_is_starting() { [ "$(on_host "$1" systemctl show -P ActiveState etcd)" = activating ]; }
 etcd_pids() { local name; for name in "${cluster_hosts[@]}"; do main_pid "$name" etcd; done; }
 etcd_was_auto_restarted() { [ "$(on_host "$1" systemctl show -P NRestarts etcd)" != 0 ]; }
 break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
 repair_setting() { on_host "$1" sed -i /^ETCD_QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd; }
+
+# set_alarm ACTIVATE|DEACTIVATE TYPE: etcdctl cannot raise an alarm, but etcd's JSON gateway can.
+set_alarm() {
+    local type=$2
+    [[ $type = [0-9]* ]] || type=\"$type\"
+    exits_with 0 run_on_bridge curl -fsS --noproxy '*' --max-time 30 --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" \
+        --key "$ca_directory/client-key.pem" -d "{\"action\":\"$1\",\"alarm\":$type}" "https://$(host_address host1):2379/v3/maintenance/alarm"
+}
+
+give_agent_foreign_certificate() {
+    local file=/etc/foreign.pem
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=foreign -keyout - 2>/dev/null >"$(host_root "$1")$file" &&
+        add_drop_in "$1" etcd-agent.service '[Service]' "Environment=ETCD_AGENT_CERT=$file ETCD_AGENT_KEY=$file" &&
+        on_host "$1" systemctl restart etcd-agent && await 60 agent_responds "$1"
+}
+
+# restart_all_in_turn TEXT: restarts etcd on all hosts at once. The members must go down one at a time, and each guard
+# must have logged TEXT after the time $since.
+restart_all_in_turn() {
+    local name start=$SECONDS
+    for_each_host restart_etcd && log "    all restarts took $((SECONDS - start)) s" || return 1
+    for name in "${cluster_hosts[@]}"; do await 60 guard_is_active "$name" && read_guard_log "$name" && output_contains "$1" || return 1; done
+    verify_report "${cluster_hosts[@]}"
+}
 
 has_no_record() { etcdctl_with_long_timeout host3 get /etcd-agent/disruption -w fields | grep -qx '"Count" : 0'; }
 
@@ -200,10 +248,8 @@ guard_did_not_wait_in_previous_boot() {
         guard_logged_no_wait "$1"
 }
 
-guard_logged_no_wait() {
-    on_host "$1" journalctl --sync && exits_with 0 on_host "$1" journalctl -o cat -t etcd-agent-guard --since "@${since/,/.}" &&
-        output_lacks 'is waiting'
-}
+read_guard_log() { on_host "$1" journalctl --sync && exits_with 0 on_host "$1" journalctl -o cat -t etcd-agent-guard --since "@${since/,/.}"; }
+guard_logged_no_wait() { read_guard_log "$1" && output_lacks 'is waiting'; }
 
 # record_delay CASE START END: saves the delay for benchmarks/guard.sh. The times are in microseconds.
 record_delay() {

@@ -252,9 +252,9 @@ paths:
       x-role: operate
       summary: Ask whether a pending systemd job may stop etcd
       description: |
-        For etcd-agent-guard.service, which repeats the request while the decision is wait. If the gates pass, runs a
-        guard or reboot-lock operation before it responds, which usually takes less than a second. Takes no query
-        parameters.
+        For etcd-agent-guard.service, which repeats the request while the decision is wait. If the job may take the
+        lock, runs a guard or reboot-lock operation before it responds, which usually takes less than a second. If the lock
+        cannot be had, the response is delayed until this member's turn. Takes no query parameters.
       requestBody:
         required: true
         content:
@@ -1016,8 +1016,8 @@ components:
         - start: start etcd after a stop and wait until it has caught up.
         - reboot-lock: allow another program to reboot the host. No other member is stopped until the host has rebooted
           and its member has caught up, or until the next start.
-        - guard: allow a pending systemd job to stop or restart etcd; see /v1/guard. No other member is stopped until
-          etcd is running without a pending job and has caught up.
+        - guard: allow a pending systemd job to restart etcd; see /v1/guard. No other member is stopped until
+          the job has ended and etcd has either caught up or exited.
         - defragment: rewrite the database file without its free pages. etcd keeps running but does not respond.
         - clear-alarm: clear NOSPACE by compacting, defragmenting each member in turn and disarming the alarms.
         - recover: replace the failed local member with a new one that replicates its data from the others.
@@ -1551,7 +1551,7 @@ components:
     Job:
       description: The reason why systemd is about to stop etcd.
       type: string
-      x-extensible-enum: [stop, restart, reboot]
+      x-extensible-enum: [restart, reboot]
 
     Decision:
       description: |
@@ -1567,7 +1567,7 @@ components:
       additionalProperties: false
       properties:
         job: { $ref: "#/components/schemas/Job" }
-        lastAttempt: { type: boolean, default: false, description: Refuse the job if it would have to wait. }
+        lastAttempt: { type: boolean, default: false, description: Decide without waiting for another member. }
 
     GuardResponse:
       type: object

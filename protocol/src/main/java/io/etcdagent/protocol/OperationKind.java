@@ -13,7 +13,7 @@ public enum OperationKind implements WireEnum {
 
     /** Allows another tool to reboot the host, retaining the disruption record until the reboot or the next start. */
     REBOOT_LOCK,
-    /** Allows a systemd job to stop or restart etcd, retaining the disruption record until the member is healthy. */
+    /** Allows a systemd job to restart etcd, retaining the disruption record until the member is healthy or dead. */
     GUARD,
 
     /** Rewrites the database file without its free pages. etcd keeps running but does not respond. */

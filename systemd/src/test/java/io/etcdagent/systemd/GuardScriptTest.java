@@ -22,7 +22,6 @@ class GuardScriptTest {
     private static final Path SCRIPT =
             Path.of("src/main/units/etcd-agent-guard").toAbsolutePath();
     private static final String RESTART_JOB = "7 etcd.service restart waiting\n";
-    private static final String RESTART_GUARD = "restart --no-block etcd-agent-guard.service";
     private static final String CRASHED_AGENT = "ActiveState=activating SubState=auto-restart NRestarts=0 Job=";
 
     @TempDir
@@ -34,7 +33,11 @@ class GuardScriptTest {
     @BeforeEach
     void createStubs() throws IOException {
         environment.put("PATH", directory + ":" + System.getenv("PATH"));
-        StubScript.write(directory.resolve("sleep"), "");
+        // The clock advances by a second with each sleep.
+        write("ticks", "");
+        StubScript.write(directory.resolve("sleep"), "echo >>ticks");
+        StubScript.write(directory.resolve("cut"), "wc -l <ticks");
+        StubScript.write(directory.resolve("setpriv"), "echo \"$1 $2\" >user; shift 5; exec \"$@\"");
         StubScript.write(directory.resolve("systemctl"), """
                 case $* in
                     *list-jobs) [ ! -e fail-once ] || { rm fail-once; exit 1; }; cat jobs ;;
@@ -45,7 +48,7 @@ class GuardScriptTest {
                 esac""");
         write("jobs", RESTART_JOB);
         write("etcd", "active");
-        write("agent", "ActiveState=active SubState=running NRestarts=0 Job=");
+        write("agent", "ActiveState=active SubState=running NRestarts=0 Job= User=etcd");
         write("calls", "");
         write("changes", "");
         write("next-jobs", "");
@@ -96,12 +99,12 @@ class GuardScriptTest {
     @ParameterizedTest
     @CsvSource({
         "7 etcd.service restart waiting, restart",
-        "7 etcd.service stop waiting, stop",
+        "7 etcd.service stop waiting, ''",
         "7 etcd.service start waiting, ''",
         "7 my-etcd.service stop waiting, ''",
         "7 etcd-agent-guard.service stop running, ''"
     })
-    void wait_job_callsAgentOnlyIfJobStopsEtcd(String job, String request) throws IOException {
+    void wait_job_callsAgentOnlyIfJobRestartsEtcd(String job, String request) throws IOException {
         write("jobs", job);
 
         assertEquals(0, run("wait"));
@@ -129,8 +132,8 @@ class GuardScriptTest {
     @CsvSource({
         "ActiveState=inactive SubState=dead NRestarts=0 Job=, 0",
         "ActiveState=failed SubState=failed NRestarts=0 Job=, 0",
-        CRASHED_AGENT + ", 0",
-        "ActiveState=activating SubState=start NRestarts=9 Job=5, 0",
+        CRASHED_AGENT + ", 1",
+        "ActiveState=activating SubState=start NRestarts=9 Job=5, 1",
         "ActiveState=activating SubState=start NRestarts=0 Job=5, 1",
         "ActiveState=deactivating SubState=stop-sigterm NRestarts=2 Job=5, 1",
         "ActiveState=inactive SubState=dead NRestarts=0 Job=5, 1"
@@ -160,21 +163,35 @@ class GuardScriptTest {
 
     @Test
     void wait_jobReplacedDuringRequest_sendsNewRequest() throws IOException {
-        respond("echo 8 etcd.service stop waiting >jobs; exit 0", "exit 3");
+        respond("echo 8 etcd.service restart waiting >jobs; exit 0", "exit 3");
 
         assertEquals(1, run("wait"));
-        assertEquals(List.of("restart", "stop"), calls());
-        assertEquals(List.of(RESTART_GUARD, RESTART_GUARD, "cancel 8"), changes());
+        assertEquals(List.of("restart", "restart"), calls());
+        assertEquals(List.of("cancel 8"), changes());
     }
 
     @Test
-    void wait_refusedStopBecomesReboot_sendsNewRequest() throws IOException {
-        write("jobs", "8 etcd.service stop waiting");
+    void wait_refusedRestartBecomesStop_succeeds() throws IOException {
+        respond("echo 8 etcd.service stop waiting >jobs; exit 3");
+
+        assertEquals(0, run("wait"));
+        assertEquals(List.of(), changes());
+    }
+
+    @Test
+    void wait_request_runsAsUserOfAgent() throws IOException {
+        assertEquals(0, run("wait"));
+        assertEquals("--reuid etcd\n", Files.readString(directory.resolve("user")));
+    }
+
+    @Test
+    void wait_refusedRestartBecomesReboot_sendsNewRequest() throws IOException {
+        write("jobs", "8 etcd.service restart waiting");
         write("reboot", shutdownJobs("reboot.target"));
         respond("mv reboot jobs; exit 3", "exit 0");
 
         assertEquals(0, run("wait"));
-        assertEquals(List.of("stop", "reboot"), calls());
+        assertEquals(List.of("restart", "reboot"), calls());
     }
 
     @Test
@@ -186,12 +203,21 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_timeoutAndAgentUnreachable_fails() throws IOException {
-        environment.put("GUARD_TIMEOUT", "0");
-        respond("exit 6");
+    void wait_timeout_asksForDecision() throws IOException {
+        environment.put("GUARD_TIMEOUT", "1");
+        respond("exit 1", "exit 3");
 
         assertEquals(1, run("wait"));
-        assertEquals(List.of("restart --no-wait"), calls());
+        assertEquals(List.of("restart", "restart --no-wait"), calls());
+    }
+
+    @Test
+    void wait_agentKeepsCrashing_succeedsAfterThirtySeconds() throws IOException {
+        write("agent", CRASHED_AGENT);
+        respond("exit 6\n".repeat(40));
+
+        assertEquals(0, run("wait"));
+        assertEquals(31, calls().size());
     }
 
     @ParameterizedTest
@@ -216,38 +242,12 @@ class GuardScriptTest {
     @ParameterizedTest
     @CsvSource({"exit-code", "signal", "timeout"})
     void finish_waitDidNotSucceed_cancelsJobAndRepeatedJob(String result) throws IOException {
-        write("next-jobs", "8 etcd.service stop waiting");
+        write("next-jobs", "8 etcd.service restart waiting");
         environment.put("SERVICE_RESULT", result);
 
         run("finish");
 
-        assertEquals(List.of("cancel 7", RESTART_GUARD, "cancel 8"), changes());
-    }
-
-    @ParameterizedTest
-    @CsvSource({"guard, 1-a, true", "guard, 2-b, false", "stop, 1-a, false", "reboot-lock, 1-a, false"})
-    void release_record_isRemovedOnlyForLocalGuardedStop(String kind, String localOperation, boolean removed)
-            throws IOException {
-        write("lock", """
-                {
-                  "holder": {
-                    "operation": "2-b"
-                  },
-                  "disruption": {
-                    "operation": "1-a",
-                    "kind": "KIND"
-                  }
-                }""".replace("KIND", kind));
-        write("operations", "      \"id\": \"" + localOperation + "\",");
-        StubScript.write(directory.resolve("etcd-agentctl"), """
-                case $1 in
-                    unlock) shift $(($# - 1)); echo "$1" >>calls ;;
-                    *) cat "$1" ;;
-                esac""");
-
-        assertEquals(0, run("release"));
-        assertEquals(List.of("kill etcd-agent-guard.service"), changes());
-        assertEquals(removed ? List.of("1-a") : List.of(), calls());
+        assertEquals(List.of("cancel 7", "cancel 8"), changes());
     }
 
     @Test

@@ -11,17 +11,17 @@ import picocli.CommandLine.Option;
         name = "guard",
         description = {
             "Acquire the lock for a pending systemd job",
-            "When enabled, etcd-agent-guard.service delays 'systemctl stop', 'systemctl restart' and reboots so that"
-                    + " only one member is down at a time. The service runs this command automatically while the job is pending. See THE GUARD in etcd-agent(8).",
+            "When enabled, etcd-agent-guard.service delays 'systemctl restart' and reboots so that only one member is"
+                    + " down at a time. The service runs this command while the job is pending. See THE GUARD in etcd-agent(8).",
             "The exit status is 0 if the job may proceed, 3 if it must be canceled, and 1 if it must wait."
         },
         footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl reboot-lock guard --job restart"})
 final class GuardCommand implements Subcommand {
 
-    @Option(names = "--job", required = true, paramLabel = "TYPE", description = "stop, restart or reboot")
-    private GuardRequest.Job job = GuardRequest.Job.STOP;
+    @Option(names = "--job", required = true, paramLabel = "TYPE", description = "restart or reboot")
+    private GuardRequest.Job job = GuardRequest.Job.RESTART;
 
-    @Option(names = "--no-wait", description = "Refuse the job if it would have to wait")
+    @Option(names = "--no-wait", description = "Decide without waiting for another member")
     private boolean lastAttempt;
 
     @Override

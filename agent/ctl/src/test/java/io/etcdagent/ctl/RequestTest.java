@@ -116,7 +116,7 @@ final class RequestTest extends CtlFixture {
                 arguments("unlock op-8 --reason test", new UnlockRequest("op-8", "test", false)),
                 arguments("unlock op-8 --force --reason test", new UnlockRequest("op-8", "test", true)),
                 arguments("reboot-lock guard --job restart", new GuardRequest(GuardRequest.Job.RESTART, false)),
-                arguments("reboot-lock guard --job stop --no-wait", new GuardRequest(GuardRequest.Job.STOP, true)),
+                arguments("reboot-lock guard --job reboot --no-wait", new GuardRequest(GuardRequest.Job.REBOOT, true)),
                 arguments("backup now", new BackupRequest(false)),
                 arguments("backup verify", new BackupRequest(true)));
     }

@@ -149,7 +149,7 @@ final class SharedClusterGoldenIT {
         cluster.awaitIdle();
         cluster.run(follower, "reboot-lock guard --job reboot --timeout 60s");
         awaitDisruption();
-        cluster.run(otherFollower, "reboot-lock guard --job stop");
+        cluster.run(otherFollower, "reboot-lock guard --job restart");
         cluster.start(follower, "start --settle 0s").awaitExit();
         cluster.verify();
     }

@@ -48,6 +48,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * The components that decide when a member is stopped and started: {@link ClusterServices} (health checks, restart
@@ -235,7 +236,7 @@ public final class AgentCore implements AutoCloseable {
                 time);
         unlocker = new DisruptionUnlocker(
                 localEtcd, observer, cluster.disruptionRecord(), lifecycle.starter(), operations);
-        guard = new Guard(localEtcd, cluster.health(), gates, operations, time);
+        guard = new Guard(localEtcd, cluster.health(), coordination, operations, time);
         rollouts = new Rollouts(
                 new RolloutStore(etcd, cluster.sharedState(), config.keys(), CoreConfig.CALL_TIMEOUT),
                 cluster.registry(),
@@ -295,7 +296,11 @@ public final class AgentCore implements AutoCloseable {
     }
 
     public void start() {
-        cluster.health().start(extension.healthFollowUps().toArray(FollowUp[]::new));
+        FollowUp tracking = (view, unit, onDemand) ->
+                guard.track(view, cluster.sharedState().disruption().state());
+        cluster.health()
+                .start(Stream.concat(extension.healthFollowUps().stream(), Stream.of(tracking))
+                        .toArray(FollowUp[]::new));
         cluster.sharedState().start();
         extension.startMonitors();
         operations.start();

@@ -112,11 +112,11 @@ public final class ClusterProbe {
         }
 
         private ProbeResponse noResponse(Optional<String> reason) {
-            return noResponse(reason, Optional.empty(), Set.of());
+            return noResponse(reason, Optional.empty(), false, Set.of());
         }
 
         private ProbeResponse noResponse(
-                Optional<String> reason, Optional<TlsFailure> tlsFailure, Set<URI> misdirected) {
+                Optional<String> reason, Optional<TlsFailure> tlsFailure, boolean rejected, Set<URI> misdirected) {
             return new ProbeResponse(
                     endpoints.stream().findFirst(),
                     Optional.empty(),
@@ -124,6 +124,7 @@ public final class ClusterProbe {
                     reason,
                     Optional.empty(),
                     tlsFailure,
+                    rejected,
                     misdirected);
         }
     }
@@ -142,11 +143,13 @@ public final class ClusterProbe {
             Optional<String> statusFailure,
             Optional<MemberList> list,
             Optional<TlsFailure> tlsFailure,
+            boolean rejected,
             Set<URI> misdirected) {
 
         private MemberObservation toObservation(Member member) {
-            Liveness liveness = status.isPresent() || tlsFailure.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
-            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, liveness, tlsFailure);
+            Liveness liveness = status.isPresent() || rejected ? Liveness.ALIVE : Liveness.UNKNOWN;
+            return new MemberObservation(
+                    member, endpoint, status, readFailure, statusFailure, liveness, tlsFailure, rejected);
         }
 
         /**
@@ -546,6 +549,7 @@ public final class ClusterProbe {
         Duration endpointTimeout = CALL_TIMEOUT.dividedBy(target.endpoints().size());
         List<String> failures = new ArrayList<>();
         Optional<TlsFailure> tlsFailure = Optional.empty();
+        boolean rejected = false;
         Set<URI> misdirected = new HashSet<>();
         for (URI endpoint : target.endpoints()) {
             try {
@@ -563,9 +567,10 @@ public final class ClusterProbe {
             } catch (EtcdException e) {
                 failures.add(e.getMessage());
                 tlsFailure = tlsFailure.or(e::tlsFailure);
+                rejected |= tlsFailure.isPresent() || e.kind() == EtcdException.Kind.PERMISSION_DENIED;
             }
         }
-        return target.noResponse(Optional.of(String.join("; ", failures)), tlsFailure, misdirected);
+        return target.noResponse(Optional.of(String.join("; ", failures)), tlsFailure, rejected, misdirected);
     }
 
     /** Describes the responding member if it is not the expected one. */
@@ -606,6 +611,7 @@ public final class ClusterProbe {
                 Optional.empty(),
                 list,
                 Optional.empty(),
+                false,
                 Set.of());
     }
 

@@ -126,6 +126,7 @@ public record ClusterView(
      *     learners and unstarted members
      * @param statusFailure the error from the status call. Empty if it succeeded or the member has no endpoint
      * @param tlsFailure present if the status call failed in the TLS handshake
+     * @param rejectsAgent whether the status call failed in the TLS handshake or for lack of valid credentials
      */
     public record MemberObservation(
             Member member,
@@ -134,7 +135,8 @@ public record ClusterView(
             Optional<String> readFailure,
             Optional<String> statusFailure,
             Liveness liveness,
-            Optional<TlsFailure> tlsFailure) {
+            Optional<TlsFailure> tlsFailure,
+            boolean rejectsAgent) {
 
         /** Creates an observation whose liveness is derived from the status alone. */
         public MemberObservation(
@@ -150,7 +152,8 @@ public record ClusterView(
                     readFailure,
                     statusFailure,
                     status.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN,
-                    Optional.empty());
+                    Optional.empty(),
+                    false);
         }
 
         /** Returns whether the member has joined, responds and, if it is a voter, serves linearizable reads. */
@@ -168,11 +171,12 @@ public record ClusterView(
 
         MemberObservation withReadFailure(String reason) {
             return new MemberObservation(
-                    member, endpoint, status, Optional.of(reason), statusFailure, liveness, tlsFailure);
+                    member, endpoint, status, Optional.of(reason), statusFailure, liveness, tlsFailure, rejectsAgent);
         }
 
         public MemberObservation withLiveness(Liveness newLiveness) {
-            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure);
+            return new MemberObservation(
+                    member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure, rejectsAgent);
         }
     }
 
@@ -298,6 +302,16 @@ public record ClusterView(
                 .filter(member -> !member.learner())
                 .count();
         return members.isPresent() && failingVoters >= members.get().quorum();
+    }
+
+    /** Returns whether so many voters are provably dead that the others cannot form a quorum. */
+    public boolean isMajorityDead() {
+        return servingVoters().isEmpty()
+                && members.filter(list -> list.voters().stream()
+                                        .filter(voter -> liveness(voter) != Liveness.DEAD)
+                                        .count()
+                                < list.quorum())
+                        .isPresent();
     }
 
     boolean isFullyHealthy() {

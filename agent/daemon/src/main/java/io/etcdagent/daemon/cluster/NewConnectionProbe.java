@@ -164,6 +164,8 @@ public final class NewConnectionProbe {
         if (failure.isEmpty() && observation.tlsFailure().isEmpty()) {
             return observation;
         }
+        Optional<TlsFailure> tlsFailure =
+                failure.flatMap(EtcdException::tlsFailure).or(observation::tlsFailure);
         return new MemberObservation(
                 observation.member(),
                 observation.endpoint(),
@@ -171,9 +173,8 @@ public final class NewConnectionProbe {
                 Optional.empty(),
                 failure.map(e -> "new connections fail: " + e.getMessage()).or(observation::statusFailure),
                 Liveness.ALIVE,
-                failure.flatMap(EtcdException::tlsFailure)
-                        .or(observation::tlsFailure)
-                        .map(tlsFailure -> refine(tlsFailure, clientTls)));
+                tlsFailure.map(cause -> refine(cause, clientTls)),
+                tlsFailure.isPresent());
     }
 
     private static TlsFailure refine(TlsFailure failure, Optional<ClientTls> tls) {

@@ -345,12 +345,10 @@ record Evidence(
             return ConditionResult.unmet("The cluster has a quorum: " + servingCount + " of " + voterCount
                     + " voters serve linearizable reads.");
         }
-        long possiblyAliveCount =
-                list.voters().stream().filter(voter -> !isDead(voter)).count();
         List<MemberStatus> statuses = List.copyOf(cluster().statusByMember().values());
         boolean leaderless = !statuses.isEmpty()
                 && statuses.stream().allMatch(status -> status.leader().isNone());
-        return possiblyAliveCount < list.quorum() || leaderless
+        return cluster().isMajorityDead() || leaderless
                 ? ConditionResult.met(
                         "A quorum requires " + list.quorum() + " of " + voterCount + " voters. " + describeVoters(list))
                 : ConditionResult.unmet("The members may have a quorum. " + describeVoters(list));

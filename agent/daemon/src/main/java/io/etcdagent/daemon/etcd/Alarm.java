@@ -53,6 +53,11 @@ public record Alarm(MemberId member, String kind) {
                 number >= 0 && number < KINDS.size() ? KINDS.get(number) : Integer.toString(number));
     }
 
+    /** Returns whether etcd rejects puts and new leases during this alarm. It ignores alarms of other types. */
+    public boolean blocksWrites() {
+        return KINDS.indexOf(kind) > 0;
+    }
+
     /** Returns the {@code AlarmType} value. */
     int number() {
         return KINDS.contains(kind) ? KINDS.indexOf(kind) : Integer.parseInt(kind);

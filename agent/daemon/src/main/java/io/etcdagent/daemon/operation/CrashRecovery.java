@@ -43,7 +43,7 @@ import org.slf4j.LoggerFactory;
  *       starts it. Once etcd has been running, it is started again only if it fails, so that an operator can stop it.
  *       All remaining cases need the disruption record, and therefore a quorum.
  *   <li>The guard has allowed a systemd job to stop etcd: etcd is never started, and the record is removed once systemd
- *       has no job for the unit and the member passes the start gates.
+ *       has no job for the unit and the member either passes the start gates or is down.
  *   <li>The checkpoint shows an explicit stop: the member stays down, unless the stop never took effect. The same
  *       applies to a reboot lock until the host has rebooted.
  *   <li>Only the record shows an explicit stop: the member stays down, unless it is running and may never have been
@@ -529,7 +529,7 @@ final class CrashRecovery {
 
     /**
      * Ends a guarded stop once etcd is running and healthy, regardless of whether the systemd job completed or was
-     * canceled.
+     * canceled. If etcd has failed or was stopped instead, it is an ordinary dead member, for which nobody should wait.
      */
     private PendingWork resolveGuardedStop(RecoveryState state) throws OperationStoreException, InterruptedException {
         StoredDisruption record = state.record();
@@ -537,7 +537,11 @@ final class CrashRecovery {
             completeRecord(record);
         }
         Notice notice = Notice.of(state.node().label() + " is under maintenance until etcd is running and healthy.");
-        if (!isRunningWithoutJob()) {
+        UnitState idle = readStateWithoutJob().orElse(null);
+        if (idle != null && (idle.isDown() || idle.isAutoRestarting())) {
+            return complete(state, true);
+        }
+        if (idle == null || !idle.isActive()) {
             return new PendingWork.Maintenance(notice.withNext(NextCommands.START), /* guarded= */ true);
         }
         List<GateView> failedGates = lifecycle
@@ -552,14 +556,14 @@ final class CrashRecovery {
         return complete(state, verified);
     }
 
-    /** Returns whether etcd is known to be running with no job that could stop it. */
-    private boolean isRunningWithoutJob() {
+    /** Returns the state of the unit, provided that no job could change it. */
+    private Optional<UnitState> readStateWithoutJob() {
         try {
             // Read the job first, so that a stop job that completes between the two reads is reflected in the state.
-            return !unit.hasJob() && unit.state().isActive();
+            return unit.hasJob() ? Optional.empty() : Optional.of(unit.state());
         } catch (UnitException e) {
             log.warn("{}", e.getMessage());
-            return false;
+            return Optional.empty();
         }
     }
 

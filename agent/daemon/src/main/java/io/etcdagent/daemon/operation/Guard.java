@@ -1,15 +1,24 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthMonitor;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.etcd.KeyValue;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.operation.GuardPolicy.Action;
+import io.etcdagent.daemon.operation.GuardPolicy.LockStatus;
+import io.etcdagent.daemon.operation.GuardPolicy.Ruling;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.GuardResponse;
@@ -24,7 +33,9 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -32,11 +43,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides whether a systemd job that is about to stop etcd may proceed. etcd-agent-guard.service blocks the job and
- * polls the agent until the job is allowed or refused.
+ * Decides whether a restart or a reboot by another program may stop etcd. etcd-agent-guard.service holds the systemd
+ * job back, and polls the agent until the job is allowed or refused. {@link GuardPolicy} has the rules.
  *
- * <p>A waiting job holds neither the restart lock nor the operation thread, so it does not block the repair that it is
- * waiting for. Once the gates pass, an {@link ExternalStopOperation} writes the disruption record. Thread-safe.
+ * <p>A waiting job holds neither the restart lock nor the operation thread, so it does not block what it is waiting for.
+ * When its turn has come, a {@link GuardOperation} writes the disruption record. Thread-safe.
  */
 public final class Guard {
 
@@ -45,8 +56,8 @@ public final class Guard {
     /** The ID of the health check. */
     public static final String CHECK_ID = "guard";
 
-    /** A smaller cluster loses its quorum when any voter stops. */
-    private static final int MIN_VOTERS = 3;
+    /** After this many failed operations, the cause is not a race with another host. */
+    private static final int MAX_LOCK_ATTEMPTS = 3;
 
     /**
      * The timeout is much longer than a leadership transfer, but short enough that an exempt job is delayed by less
@@ -54,12 +65,16 @@ public final class Guard {
      */
     private static final Duration READ_TIMEOUT = Duration.ofMillis(500);
 
-    /** Must exceed the duration of an election, or all waiting jobs would become exempt during the election. */
-    private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(10);
+    /** A job with a longer delay asks again, so that it is told why it waits. */
+    private static final Duration MAX_DELAY = Duration.ofSeconds(15);
+
+    private static final Duration LOCK_RETRY_DELAY = Duration.ofMillis(300);
+    private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(2);
 
     /** An operation that loses the race for the restart lock leaves the queue after this time. */
     private static final Duration QUEUE_TIMEOUT = Duration.ofSeconds(5);
 
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(75);
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(20);
     private static final Duration REFUSAL_RETENTION = Duration.ofHours(24);
@@ -73,72 +88,138 @@ public final class Guard {
 
     private final LocalEtcd localEtcd;
     private final HealthMonitor health;
-    private final GateCheck gates;
+    private final Coordination coordination;
     private final Operations operations;
     private final Time time;
 
     private volatile @Nullable Refusal lastRefusal;
 
-    /** The deadline until which the local member is assumed to be serving, based on a recent request. */
-    private volatile Deadline servingUntil;
+    /** When each member was first seen down, in monotonic nanoseconds. */
+    private volatile Map<MemberId, Long> downSince = Map.of();
 
-    public Guard(LocalEtcd localEtcd, HealthMonitor health, GateCheck gates, Operations operations, Time time) {
+    /** When the disruption record was first seen, by its token. The record's own timestamp is from another clock. */
+    private volatile Map<Long, Long> recordSince = Map.of();
+
+    public Guard(
+            LocalEtcd localEtcd, HealthMonitor health, Coordination coordination, Operations operations, Time time) {
         this.localEtcd = localEtcd;
         this.health = health;
-        this.gates = gates;
+        this.coordination = coordination;
         this.operations = operations;
         this.time = time;
-        this.servingUntil = time.after(Duration.ZERO);
+    }
+
+    /** Notes what is new in a health check, and returns the view unchanged. Called only on the monitor's thread. */
+    public ClusterView track(ClusterView cluster, CachedDisruption.State record) {
+        long checkStart = time.nanos() - health.timeSinceProgress().toNanos();
+        Map<MemberId, Long> down = new HashMap<>();
+        cluster.observations().stream()
+                .filter(observation -> !GuardPolicy.isUp(observation))
+                .map(observation -> observation.member().id())
+                .forEach(id -> down.put(id, downSince.getOrDefault(id, checkStart)));
+        downSince = down;
+        if (record instanceof CachedDisruption.State.Present present
+                && !recordSince.containsKey(present.stored().token())) {
+            recordSince = Map.of(present.stored().token(), time.nanos());
+        }
+        return cluster;
     }
 
     /**
-     * Makes one attempt to let the job proceed. Blocks while it observes the cluster and runs the operation.
+     * Makes one attempt to let the job proceed. Blocks for a few seconds, or for the delay of a staggered job.
      *
      * @param requestedBy the authenticated caller
      */
     public GuardResponse decide(GuardRequest request, String requestedBy) {
+        Job job = request.job();
         try {
-            Optional<String> exemption = findExemption();
-            if (exemption.isPresent()) {
-                return new GuardResponse(
-                        Decision.PROCEED,
-                        Notice.of("The " + describe(request.job()) + " proceeds without the restart lock.")
-                                .withDetail(exemption.get()));
+            if (isHookRunning()) {
+                return respond(job, new Ruling(Action.PASS, "The job belongs to an agent operation."));
             }
-            return attempt(request, requestedBy);
-        } catch (RequestRefusedException e) {
-            return waitOrRefuse(request, describeCause(e.notice()));
+            // A fresh observation of a broken cluster is slow, so one failed read confirms the last health check.
+            Optional<Ruling> exemption = newPolicy(time.nanos(), health.latest().cluster())
+                    .findExemption()
+                    .filter(ruling -> health.hasChecked() && ruling.delay().isZero());
+            return respond(
+                    job,
+                    exemption.isPresent() && !awaitLocalResponse()
+                            ? exemption.get()
+                            : awaitRuling(request, requestedBy));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return waitOrRefuse(request, "The agent is shutting down.");
+            return respond(job, new Ruling(Action.WAIT, "The agent is shutting down."));
         }
     }
 
-    /**
-     * Returns why the job is exempt from the lock, or empty if it is not exempt. Uses the cached health check result,
-     * because a fresh check can be slow.
-     */
-    private Optional<String> findExemption() throws InterruptedException {
-        if (localEtcd.unit().isStopRequested() || isHookRunning()) {
-            return Optional.of("The job belongs to an agent operation.");
+    /** Observes the cluster until a ruling is confirmed, or this member has the disruption record. */
+    private Ruling awaitRuling(GuardRequest request, String requestedBy) throws InterruptedException {
+        PreflightReport preflight = request.job() == Job.RESTART ? localEtcd.runPreflight() : PreflightReport.PASSED;
+        int attempts = 0;
+        String lockFailure = null;
+        Action previous = null;
+        Deadline deadline = time.after(REQUEST_TIMEOUT);
+        while (!deadline.isExpired()) {
+            Ruling ruling = evaluate(request, preflight, attempts < MAX_LOCK_ATTEMPTS ? null : lockFailure);
+            if (ruling.action() == Action.LOCK) {
+                attempts++;
+                lockFailure = acquireRecord(request.job(), requestedBy).orElse(null);
+                if (lockFailure == null) {
+                    return ruling;
+                }
+            } else if (ruling.delay().isZero() || ruling.action() == previous) {
+                return ruling;
+            } else if (ruling.delay().compareTo(MAX_DELAY) > 0 && !request.lastAttempt()) {
+                return new Ruling(Action.WAIT, ruling.reason() + " This member's turn has not come yet.");
+            }
+            previous = ruling.action();
+            time.signal().await(previous == Action.LOCK ? LOCK_RETRY_DELAY : ruling.delay());
         }
-        if (!health.hasChecked()) {
-            return Optional.empty();
+        return new Ruling(Action.WAIT, "The state of the cluster keeps changing.");
+    }
+
+    private Ruling evaluate(GuardRequest request, PreflightReport preflight, @Nullable String lockFailure)
+            throws InterruptedException {
+        GuardPolicy policy;
+        try {
+            policy = newPolicy(time.nanos(), health.refresh(OPERATION_TIMEOUT).cluster());
+        } catch (HealthMonitor.HealthCheckException e) {
+            return new Ruling(Action.WAIT, String.valueOf(e.getMessage()));
         }
-        ClusterView cluster = health.latest().cluster();
-        if (cluster.clusterMismatch().isPresent() || cluster.isSplit()) {
-            return Optional.of("The members do not all belong to the same cluster.");
+        return policy.findExemption()
+                .orElseGet(() -> preflight.provenBlockers().isEmpty()
+                        ? policy.decide(request, readLock(policy, lockFailure), time.now())
+                        : new Ruling(Action.CANCEL, "preflight: " + preflight.summary(preflight.provenBlockers())));
+    }
+
+    /** Downtimes end before the observation, so that one slow observation does not pass for a long outage. */
+    private GuardPolicy newPolicy(long startNanos, ClusterView cluster) {
+        Map<MemberId, Duration> downtimes = new HashMap<>();
+        downSince.forEach((id, since) -> downtimes.put(id, Duration.ofNanos(startNanos - since)));
+        return new GuardPolicy(cluster, localEtcd.node().map(LocalNode::member).orElse(MemberId.NONE), downtimes);
+    }
+
+    private LockStatus readLock(GuardPolicy policy, @Nullable String failure) {
+        if (policy.cluster().servingVoters().isEmpty()) {
+            return LockStatus.unavailable("No member serves this agent. "
+                    + policy.describeDown(policy.cluster().find(policy.local()).orElseThrow()));
         }
-        if (cluster.members().filter(list -> list.voters().size() < MIN_VOTERS).isPresent()) {
-            return Optional.of("The cluster has fewer than three voters.");
+        RestartLock lock = coordination.lock();
+        try {
+            // Read the lock first, because its holder writes the record before it releases the lock.
+            Optional<KeyValue> holder = lock.queue().holder();
+            Optional<StoredDisruption> record = coordination.record().read();
+            return new LockStatus(
+                    record.map(StoredDisruption::disruption).orElse(null),
+                    record.map(stored -> recordSince.get(stored.token()))
+                            .map(since -> Duration.ofNanos(time.nanos() - since))
+                            .orElse(Duration.ZERO),
+                    holder.flatMap(lock::claimant).orElse(null),
+                    holder.filter(key -> record.isEmpty())
+                            .map(key -> "The restart lock is held by " + lock.describe(key) + ".")
+                            .orElse(failure));
+        } catch (CoordinationException e) {
+            return LockStatus.unavailable(e.getMessage() + ".");
         }
-        // Use both sources, because the health check may be stale and a read fails during an election.
-        if (cluster.localMember().filter(cluster::isServing).isPresent() || awaitLocalRead()) {
-            servingUntil = time.after(ELECTION_TIMEOUT);
-        } else if (servingUntil.isExpired()) {
-            return Optional.of("The local member is not serving, or the cluster has no quorum.");
-        }
-        return Optional.empty();
     }
 
     /** Returns whether a hook is running. A hook may start or restart etcd, for example during a package upgrade. */
@@ -149,55 +230,42 @@ public final class Guard {
                 .isPresent();
     }
 
-    /** Returns whether the local member serves a linearizable read within {@link #READ_TIMEOUT}. */
-    private boolean awaitLocalRead() throws InterruptedException {
+    /** Returns whether the local member serves or rejects a linearizable read within {@link #READ_TIMEOUT}. */
+    private boolean awaitLocalResponse() throws InterruptedException {
         Deadline deadline = time.after(READ_TIMEOUT);
         return Poller.of(time, POLL_INTERVAL).await(deadline, () -> {
             try {
                 localEtcd.connection().linearizableRead(deadline.remainingAtMost(READ_TIMEOUT));
                 return true;
-            } catch (EtcdException ignored) {
-                return false;
+            } catch (EtcdException e) {
+                return e.tlsFailure().isPresent();
             }
         });
     }
 
-    private GuardResponse attempt(GuardRequest request, String requestedBy)
-            throws RequestRefusedException, InterruptedException {
-        Job job = request.job();
+    /** Runs the operation that writes the disruption record, and returns the cause if it fails. */
+    private Optional<String> acquireRecord(Job job, String requestedBy) throws InterruptedException {
         boolean inMaintenance = operations.pendingWork() instanceof PendingWork.Maintenance;
         OperationKind kind = job == Job.REBOOT && !inMaintenance ? OperationKind.REBOOT_LOCK : OperationKind.GUARD;
-        OperationRequest operation = OperationRequest.of(kind).withReason(describe(job) + " via systemd");
-        operations.checkAdmissible(operation);
-
-        List<GateView> results =
-                gates.dryRun(job == Job.RESTART ? OperationRequest.of(OperationKind.RESTART) : operation);
-        List<GateView> failedGates =
-                Gate.failed(inMaintenance ? ExternalStopOperation.withoutLockGates(results) : results);
-        List<GateView> preflight =
-                failedGates.stream().filter(gate -> gate.is(GateId.PREFLIGHT)).toList();
-        if (job == Job.RESTART && !preflight.isEmpty()) {
-            return refuse(job, Gate.summary(preflight));
+        // An alarm would otherwise keep the record in place after the start.
+        OperationRequest request = OperationRequest.of(kind)
+                .withReason(describe(job) + " via systemd")
+                .withOverrides(List.of(GateId.NO_ALARM.wireName()));
+        try {
+            OperationView result = runOperation(request, requestedBy);
+            return result.state() == OperationState.SUCCEEDED
+                    ? Optional.empty()
+                    : Optional.of(
+                            describeCause(Objects.requireNonNullElse(result.notice(), Notice.of(result.message()))));
+        } catch (RequestRefusedException e) {
+            return Optional.of(describeCause(e.notice()));
         }
-        if (!failedGates.isEmpty()) {
-            return waitOrRefuse(request, Gate.summary(failedGates));
-        }
-
-        OperationView result = runOperation(operation, requestedBy);
-        Notice notice = Objects.requireNonNullElse(result.notice(), Notice.of(result.message()));
-        if (result.state() == OperationState.SUCCEEDED) {
-            lastRefusal = null;
-            return new GuardResponse(Decision.PROCEED, notice);
-        }
-        return waitOrRefuse(request, result.gates().isEmpty() ? describeCause(notice) : Gate.summary(result.gates()));
     }
 
     /** Waits for the operation to finish and returns it. If the wait times out, the operation may still be running. */
     private OperationView runOperation(OperationRequest request, String requestedBy)
             throws RequestRefusedException, InterruptedException {
-        String id = operations
-                .submit(request, requestedBy, Duration.ZERO, Optional.empty())
-                .id();
+        String id = operations.submitForGuard(request, requestedBy).id();
         OperationEvents events = operations.events(id);
         Poller poller = Poller.of(time, POLL_INTERVAL);
         if (!poller.await(
@@ -214,10 +282,41 @@ public final class Guard {
         return notice.details().isEmpty() ? notice.summary() : String.join(" ", notice.details());
     }
 
-    private GuardResponse waitOrRefuse(GuardRequest request, String reason) {
-        return request.lastAttempt()
-                ? refuse(request.job(), reason)
-                : new GuardResponse(Decision.WAIT, describeBlockedJob(request.job(), "is waiting.", reason));
+    private GuardResponse respond(Job job, Ruling ruling) {
+        return switch (ruling.action()) {
+            case WAIT -> new GuardResponse(Decision.WAIT, describeBlockedJob(job, "is waiting.", ruling.reason()));
+            case CANCEL -> refuse(job, ruling.reason());
+            case PASS -> allow(job, " without the restart lock.", ruling.reason());
+            case STAGGER -> allow(job, " without the restart lock, in this member's time slot.", ruling.reason());
+            case LOCK -> {
+                transferLeadership();
+                yield allow(job, ".", "The other members wait until this one is healthy again.");
+            }
+        };
+    }
+
+    /** A failure does not hold the job back, because etcd also transfers the leadership when it stops. */
+    private void transferLeadership() {
+        ClusterView cluster = health.latest().cluster();
+        Optional<MemberObservation> target = cluster.localId()
+                .filter(id -> cluster.observation(id)
+                        .filter(MemberObservation::isLeader)
+                        .isPresent())
+                .flatMap(id -> SafeStop.selectNewLeader(cluster, id));
+        try {
+            if (target.isPresent()) {
+                localEtcd.connection().moveLeader(target.get().member().id(), TRANSFER_TIMEOUT);
+            }
+        } catch (EtcdException e) {
+            log.warn("Cannot transfer leadership: {}", e.getMessage());
+        }
+    }
+
+    private GuardResponse allow(Job job, String manner, String reason) {
+        lastRefusal = null;
+        return new GuardResponse(
+                Decision.PROCEED,
+                Notice.of("The " + describe(job) + " proceeds" + manner).withDetail(reason));
     }
 
     private GuardResponse refuse(Job job, String reason) {
@@ -231,7 +330,7 @@ public final class Guard {
         String bypass = localEtcd.unit().manualCommands().bypassingGuard(job == Job.RESTART ? "restart" : "stop");
         return Notice.of("The " + describe(job) + " " + outcome)
                 .withDetail(reason)
-                .withNext("To see how to resolve this", "etcd-agentctl gates")
+                .withNext("To see how to resolve this", "etcd-agentctl health")
                 .withNext(new NextStep("To bypass the guard and risk an outage", bypass).optional());
     }
 
@@ -273,7 +372,7 @@ public final class Guard {
                 null,
                 null,
                 "count",
-                "Without the guard, systemctl, package upgrades and reboots stop etcd without the restart lock.",
+                "Without the guard, restarts by other programs and reboots stop etcd without the restart lock.",
                 remedy);
     }
 }

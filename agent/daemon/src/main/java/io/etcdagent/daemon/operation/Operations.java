@@ -183,6 +183,16 @@ public final class Operations implements AutoCloseable {
     public OperationView submit(
             OperationRequest request, String requestedBy, Duration gateTimeout, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
+        return submit(request, request.kind(), requestedBy, gateTimeout, key);
+    }
+
+    private OperationView submit(
+            OperationRequest request,
+            OperationKind procedure,
+            String requestedBy,
+            Duration gateTimeout,
+            Optional<IdempotencyKey> key)
+            throws RequestRefusedException {
         awaitReady();
         Optional<OperationView> existing = findByKey(key);
         if (existing.isPresent()) {
@@ -196,7 +206,7 @@ public final class Operations implements AutoCloseable {
             if (existing.isPresent()) {
                 return existing.get();
             }
-            tracked = accept(request, requestedBy, gateTimeout, key.orElse(null));
+            tracked = accept(request, procedure, requestedBy, gateTimeout, key.orElse(null));
         }
         try {
             // Save before responding and before the operation starts. The disk may be slow, so do not hold the lock.
@@ -207,8 +217,17 @@ public final class Operations implements AutoCloseable {
         return tracked.view();
     }
 
+    /** Accepts a request of the guard. A reboot gets the record of a reboot lock, but not its gates. */
+    OperationView submitForGuard(OperationRequest request, String requestedBy) throws RequestRefusedException {
+        return submit(request, OperationKind.GUARD, requestedBy, Duration.ZERO, Optional.empty());
+    }
+
     private TrackedOperation accept(
-            OperationRequest request, String requestedBy, Duration gateTimeout, @Nullable IdempotencyKey key)
+            OperationRequest request,
+            OperationKind procedure,
+            String requestedBy,
+            Duration gateTimeout,
+            @Nullable IdempotencyKey key)
             throws RequestRefusedException {
         if (closed) {
             throw new RequestRefusedException(Reason.NOT_READY, "The agent is shutting down.");
@@ -236,8 +255,8 @@ public final class Operations implements AutoCloseable {
         if (!request.dryRun()) {
             events.subscribe(listenerFactory.apply(kind));
         }
-        TrackedOperation tracked =
-                new TrackedOperation(events, key, createOperation(checkpoint, request, gateTimeout, node, events));
+        TrackedOperation tracked = new TrackedOperation(
+                events, key, createOperation(procedure, checkpoint, request, gateTimeout, node, events));
         setCurrent(tracked);
         return tracked;
     }
@@ -297,6 +316,7 @@ public final class Operations implements AutoCloseable {
     }
 
     private Operation createOperation(
+            OperationKind procedure,
             OperationCheckpoint checkpoint,
             OperationRequest request,
             Duration gateTimeout,
@@ -304,7 +324,7 @@ public final class Operations implements AutoCloseable {
             OperationEvents events) {
         OperationRun run =
                 new OperationRun(checkpoint, request, gateTimeout, node, events, localEtcd.unit(), coordination, time);
-        return procedures.get(request.kind()).create(run);
+        return procedures.get(procedure).create(run);
     }
 
     /** Makes the operation the current one, replacing any entry with the same ID. */
@@ -672,7 +692,7 @@ public final class Operations implements AutoCloseable {
             events.subscribe(listenerFactory.apply(checkpoint.kind()));
         }
         OperationRequest request = OperationRequest.of(checkpoint.kind()).withOverrides(checkpoint.overrides());
-        Operation operation = createOperation(checkpoint, request, Duration.ZERO, node, events);
+        Operation operation = createOperation(checkpoint.kind(), checkpoint, request, Duration.ZERO, node, events);
         TrackedOperation resumed = new TrackedOperation(events, existing == null ? null : existing.key(), operation);
         setCurrent(resumed);
         schedule(resumed);

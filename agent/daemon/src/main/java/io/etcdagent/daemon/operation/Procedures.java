@@ -44,13 +44,13 @@ public final class Procedures {
                 localEtcd,
                 restartOverrides,
                 gates,
-                run -> new ExternalStopOperation(run, gates, lifecycle)));
+                run -> new RebootLockOperation(run, gates, lifecycle)));
         register(new BuiltInProcedure(
                 OperationKind.GUARD,
                 localEtcd,
-                restartOverrides,
-                gates,
-                run -> new ExternalStopOperation(run, gates, lifecycle)));
+                StartGates.overridable(),
+                null,
+                run -> new GuardOperation(run, observer, lifecycle)));
         register(new BuiltInProcedure(
                 OperationKind.STOP,
                 localEtcd,

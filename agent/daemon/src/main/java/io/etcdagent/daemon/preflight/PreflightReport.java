@@ -46,6 +46,10 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
         return findings.stream().filter(PreflightFinding::blocksStart).toList();
     }
 
+    public List<PreflightFinding> provenBlockers() {
+        return restartBlockers();
+    }
+
     /** Returns the findings that block a restart. */
     public List<PreflightFinding> restartBlockers() {
         return findings.stream().filter(PreflightFinding::blocksRestart).toList();

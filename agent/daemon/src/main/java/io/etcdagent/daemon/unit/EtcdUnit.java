@@ -52,11 +52,6 @@ public interface EtcdUnit {
         return false;
     }
 
-    /** Returns whether a call to {@link #stop} is in progress. Does not block. */
-    default boolean isStopRequested() {
-        return false;
-    }
-
     /** Returns whether a job for the unit is queued or running, such as a stop that waits for another unit. */
     default boolean hasJob() throws UnitException {
         return false;

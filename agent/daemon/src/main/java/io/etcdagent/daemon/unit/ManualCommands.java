@@ -10,7 +10,7 @@ import io.etcdagent.protocol.ShellWords;
  * @param log shows the last lines of etcd's log
  * @param settings shows the unit's configuration
  * @param start starts etcd
- * @param stop stops etcd, without any safety checks unless the guard is enabled
+ * @param stop stops etcd, without any safety checks
  */
 public record ManualCommands(String unit, String status, String log, String settings, String start, String stop) {
 
@@ -24,6 +24,10 @@ public record ManualCommands(String unit, String status, String log, String sett
                 "systemctl cat " + argument,
                 "systemctl start " + argument,
                 "systemctl stop " + argument);
+    }
+
+    public String restart() {
+        return "systemctl restart " + ShellWords.quote(unit);
     }
 
     /** Returns the systemctl command that stops or restarts etcd without waiting for the guard. */

@@ -63,8 +63,6 @@ public final class SystemdUnit implements EtcdUnit {
     private final Path controlGroups;
     private final RescueTimer rescueTimer;
 
-    private volatile boolean stopRequested;
-
     /**
      * Creates an instance without contacting systemd.
      *
@@ -130,11 +128,6 @@ public final class SystemdUnit implements EtcdUnit {
     public boolean isDisabled() throws UnitException {
         ServiceProperties properties = ServiceProperties.read(systemctl, unit, List.of("UnitFileState"));
         return DISABLED_STATES.contains(properties.get("UnitFileState"));
-    }
-
-    @Override
-    public boolean isStopRequested() {
-        return stopRequested;
     }
 
     @Override
@@ -205,13 +198,10 @@ public final class SystemdUnit implements EtcdUnit {
     @Override
     public void stop(Duration timeout) throws UnitException {
         String stopOutcome = "systemctl stop succeeded";
-        stopRequested = true;
         try {
             systemctl.stop(unit, timeout);
         } catch (SystemdException e) {
             stopOutcome = String.valueOf(e.getMessage());
-        } finally {
-            stopRequested = false;
         }
         UnitState state = state();
         if (!state.isDown()) {

@@ -344,7 +344,7 @@ final class DisasterSchedule {
                         }));
     }
 
-    /** Stops or restarts etcd with systemctl, or reboots the host, while the guard is enabled. */
+    /** Restarts etcd with systemctl, or reboots the host, while the guard is enabled. */
     private void submitGuardedJob(SimulatedHost host, Job job) {
         if (!host.isPoweredOn()) {
             return;

@@ -4,11 +4,14 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.etcd.Alarm;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.simulation.SimulatedGuard.State;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
+import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.GuardResponse.Decision;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -17,7 +20,6 @@ import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 import java.util.Random;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
@@ -25,12 +27,14 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
-/** Simulates systemd jobs that stop, restart and reboot the members through the guard. */
+/** Simulates systemd jobs that restart and reboot the members through the guard. */
 class GuardSimulationTest {
 
     private static final Duration SETTLE_TIME = Duration.ofSeconds(20);
     private static final Duration MAX_EXEMPT_DELAY = Duration.ofSeconds(1);
+    private static final Duration MAX_DECISION_DELAY = Duration.ofSeconds(10);
     private static final Duration CONVERGENCE_TIMEOUT = Duration.ofMinutes(15);
 
     private static final class Cluster {
@@ -109,6 +113,18 @@ class GuardSimulationTest {
             assertTrue(scheduler.nanos() < deadline, "the job was delayed");
         }
 
+        private void assertDecidesPromptly(State expected, SimulatedHost target) {
+            long deadline = scheduler.deadlineAfter(MAX_DECISION_DELAY);
+            assertEquals(expected, submit(target, Job.RESTART).awaitEnd());
+            assertTrue(scheduler.nanos() < deadline, "the decision was delayed");
+        }
+
+        private void limitDownMembers(int max) {
+            scheduler.addInvariant(
+                    "at most " + max + " members are down",
+                    () -> hosts.stream().filter(this::isDown).count() <= max);
+        }
+
         private void assertConverges() {
             long deadline = scheduler.deadlineAfter(CONVERGENCE_TIMEOUT);
             while (hosts.stream().anyMatch(target -> isDown(target) || hasRecord(target) || !target.isIdle())) {
@@ -176,7 +192,7 @@ class GuardSimulationTest {
 
     /** The phase {@code CLEANUP} is the checkpoint after the verification. */
     @ParameterizedTest
-    @EnumSource(names = {"QUEUE", "CHECK", "MOVE_LEADER", "RECORD", "HOOK", "CLEANUP"})
+    @EnumSource(names = {"QUEUE", "RECORD", "HOOK", "CLEANUP"})
     @Tag("long")
     void restart_agentOrGuardKilledInPhase_preservesInvariants(Phase phase) {
         for (boolean killGuard : List.of(false, true)) {
@@ -236,37 +252,145 @@ class GuardSimulationTest {
         Scheduler.runMany(10, GuardSimulationTest::repeatedRestartScenario);
     }
 
-    @Test
+    /** The ways in which a member is down without coming back by itself. */
+    enum Outage {
+        STOPPED,
+        POWERED_OFF,
+        PARTITIONED,
+        MAINTENANCE,
+        MAINTENANCE_POWERED_OFF,
+        STOPPED_AFTER_RESTART,
+        LOST_IN_REBOOT;
+
+        private void inject(Cluster cluster) {
+            SimulatedHost peer = cluster.peer;
+            switch (this) {
+                case STOPPED -> peer.unit().stopManually();
+                case POWERED_OFF -> peer.powerOff();
+                case PARTITIONED -> cluster.etcd.isolate(peer.name());
+                case MAINTENANCE -> peer.submit(OperationKind.STOP);
+                case MAINTENANCE_POWERED_OFF -> {
+                    MAINTENANCE.inject(cluster);
+                    peer.powerOff();
+                }
+                case STOPPED_AFTER_RESTART -> {
+                    cluster.submit(peer, Job.RESTART).awaitEnd();
+                    peer.unit().stopManually();
+                }
+                case LOST_IN_REBOOT -> {
+                    peer.submit(OperationKind.REBOOT_LOCK);
+                    cluster.settle();
+                    peer.powerOff();
+                    cluster.scheduler.sleep(Duration.ofMinutes(15), "await the host");
+                }
+            }
+            cluster.settle();
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void restart_oneOfThreeIsDown_isCanceledPromptly(Outage outage) {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            outage.inject(cluster);
+
+            cluster.assertDecidesPromptly(State.CANCELED, cluster.host);
+
+            assertEquals(CheckState.WARNING, cluster.guardCheck(cluster.host));
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource
     @Tag("long")
-    void stop_isMaintenanceUntilNextStart() {
-        Scheduler.runMany(6, scheduler -> {
-            Cluster cluster = Cluster.withInvariants(scheduler, 3);
-            assertEquals(State.PROCEEDED, cluster.submit(cluster.host, Job.STOP).awaitEnd());
-            if (scheduler.random().nextBoolean()) {
-                cluster.host.checkpoints().wipe();
+    void restart_oneOfFiveIsDown_proceedsOneAtATime(Outage outage) {
+        Scheduler.runMany(3, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 5);
+            outage.inject(cluster);
+            cluster.limitDownMembers(outage == Outage.PARTITIONED ? 1 : 2);
+            if (!cluster.hasRecord(cluster.peer)) {
+                cluster.assertDecidesPromptly(State.PROCEEDED, cluster.host);
+                cluster.settle();
             }
-            cluster.host.crash(Duration.ofSeconds(2));
 
-            assertEquals(
-                    State.CANCELED, cluster.submit(cluster.peer, Job.RESTART).awaitEnd());
+            assertAllEndIn(
+                    State.PROCEEDED,
+                    cluster.hosts.stream()
+                            .filter(target -> !target.equals(cluster.peer))
+                            .map(target -> cluster.submit(target, Job.RESTART))
+                            .toList());
+            cluster.settle();
+        });
+    }
 
-            assertTrue(cluster.host.unit().isAwaitingStartRequest());
-            assertEquals(CheckState.WARNING, cluster.guardCheck(cluster.peer));
+    @ParameterizedTest
+    @ValueSource(strings = {"NOSPACE", "CORRUPT", "TLS_REJECTED", "WRONG_PASSWORD", "CHECKPOINT"})
+    @Tag("long")
+    void job_onAllHostsWithoutLock_isStaggered(String cause) {
+        Scheduler.runMany(8, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, scheduler.random().nextBoolean() ? 3 : 5);
+            switch (cause) {
+                case "NOSPACE", "CORRUPT" -> cluster.etcd.raise(new Alarm(MemberId.NONE, cause));
+                case "CHECKPOINT" ->
+                    cluster.hosts.forEach(target -> target.checkpoints().failNextWrites(10_000));
+                default ->
+                    cluster.hosts.forEach(target -> cluster.etcd.setAccess(target.name(), ClientAccess.valueOf(cause)));
+            }
+            cluster.settle();
+            cluster.limitDownMembers(1);
+
+            Job job = scheduler.random().nextBoolean() ? Job.RESTART : Job.REBOOT;
+            List<SimulatedGuard> jobs = new ArrayList<>();
             for (SimulatedHost target : cluster.hosts) {
-                assertEquals(
-                        "host1",
-                        Objects.requireNonNull(cluster.health(target).disruption())
-                                .host());
+                jobs.add(cluster.submit(target, job));
+                scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(5)), "reach the next host");
             }
-            if (scheduler.random().nextBoolean()) {
-                cluster.host.unit().startManually();
-            } else {
-                cluster.host.submit(OperationKind.START);
-            }
-            assertEquals(
-                    State.PROCEEDED, cluster.submit(cluster.peer, Job.RESTART).awaitEnd());
+
+            assertAllEndIn(State.PROCEEDED, jobs);
+            cluster.settle();
+        });
+    }
+
+    @Test
+    void restart_nospaceAndPeerIsDown_proceedsAndNamesAlarm() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.etcd.raise(new Alarm(MemberId.NONE, "NOSPACE"));
+            Outage.STOPPED.inject(cluster);
+
+            GuardResponse response = cluster.host
+                    .call(api -> api.guard().decide(new GuardRequest(Job.RESTART, false), "root"))
+                    .orElseThrow();
+
+            assertEquals(Decision.PROCEED, response.decision());
+            assertTrue(
+                    response.notice().text().contains("NOSPACE"),
+                    response.notice().text());
+        });
+    }
+
+    /** Any client can raise such an alarm, and etcd keeps accepting writes. */
+    @Test
+    void restart_alarmOfUnknownType_takesAndReleasesLock() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = Cluster.withInvariants(scheduler, 3);
+            cluster.etcd.raise(new Alarm(MemberId.NONE, "7"));
+
+            assertAllEndIn(State.PROCEEDED, cluster.submitOnAll(Job.RESTART));
             cluster.assertConverges();
-            assertEquals(CheckState.OK, cluster.guardCheck(cluster.peer));
+        });
+    }
+
+    /** The peer still serves, but may stop at any moment. */
+    @Test
+    void restart_timeoutWhilePeerHoldsRebootLock_isCanceled() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.peer.submit(OperationKind.REBOOT_LOCK);
+            cluster.settle();
+
+            assertEquals(Decision.REFUSE, SimulatedGuard.ask(cluster.host, new GuardRequest(Job.RESTART, true)));
         });
     }
 
@@ -281,8 +405,8 @@ class GuardSimulationTest {
 
             assertTrue(scheduler.nanos() < deadline);
             assertEquals(CheckState.WARNING, cluster.guardCheck(cluster.host));
-            // The operator may be stopping etcd to fix the settings.
-            assertEquals(Decision.PROCEED, SimulatedGuard.ask(cluster.host, new GuardRequest(Job.STOP, false)));
+            // A reboot cannot be canceled, so holding it back would only take all hosts down together later.
+            assertEquals(Decision.PROCEED, SimulatedGuard.ask(cluster.host, new GuardRequest(Job.REBOOT, false)));
             assertEquals(CheckState.OK, cluster.guardCheck(cluster.host));
         });
     }
@@ -311,7 +435,8 @@ class GuardSimulationTest {
     void restart_memberHasJustRecovered_isNotExempt() {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 5);
-            cluster.peer.unit().stopManually();
+            cluster.peer.submit(OperationKind.REBOOT_LOCK);
+            cluster.settle();
             cluster.host.unit().stopManually();
             cluster.settle();
             cluster.host.unit().startManually();
@@ -333,9 +458,12 @@ class GuardSimulationTest {
 
             cluster.etcd.isolate(cluster.host.name());
             cluster.health(cluster.host);
+            scheduler.schedule(Duration.ofSeconds(1), cluster.etcd::healPartitions);
             assertEquals(Decision.WAIT, SimulatedGuard.ask(cluster.host, request));
 
+            cluster.etcd.isolate(cluster.host.name());
             cluster.settle();
+            cluster.health(cluster.host);
             cluster.assertExempt(cluster.host);
         });
     }
@@ -356,23 +484,6 @@ class GuardSimulationTest {
             Cluster cluster = new Cluster(scheduler, 2);
             cluster.assertExempt(cluster.host);
             assertFalse(cluster.hasRecord(cluster.host));
-        });
-    }
-
-    @Test
-    void stop_byAgent_isExemptOnlyDuringTheStop() {
-        Scheduler.runMany(2, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            List<Decision> decisions = new ArrayList<>();
-            Runnable query = () -> decisions.add(SimulatedGuard.ask(cluster.host, new GuardRequest(Job.STOP, false)));
-            cluster.host.unit().beforeTimerCheck(query);
-            cluster.host.unit().beforeStop(query);
-
-            cluster.host.submit(OperationKind.RESTART);
-            cluster.settle();
-
-            assertEquals(List.of(Decision.WAIT, Decision.PROCEED), decisions);
-            cluster.assertConverges();
         });
     }
 }

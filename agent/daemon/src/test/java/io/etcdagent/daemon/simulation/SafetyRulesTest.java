@@ -187,7 +187,7 @@ class SafetyRulesTest {
             new Rule(
                     "the guard's record is kept while a job is pending",
                     Simulation.GUARD_KILLS,
-                    new Mutation("operation/CrashRecovery", "return !unit.hasJob() &&", "return")),
+                    new Mutation("operation/CrashRecovery", "return unit.hasJob() ?", "return false ?")),
             new Rule(
                     "no checkpoint is written between stop and start",
                     Simulation.AGENTS,

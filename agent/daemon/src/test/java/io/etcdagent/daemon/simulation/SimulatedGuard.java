@@ -82,7 +82,7 @@ final class SimulatedGuard {
         return state;
     }
 
-    /** Kills the guard. Its {@code ExecStopPost=} then cancels a stop or a restart. */
+    /** Kills the guard. Its {@code ExecStopPost=} then cancels a restart. */
     void kill() {
         if (state == State.WAITING && job != Job.REBOOT) {
             abandon();
@@ -103,10 +103,10 @@ final class SimulatedGuard {
         while (host.unit().activeState() == ActiveState.ACTIVE) {
             boolean lastAttempt = job != Job.REBOOT && scheduler.nanos() >= deadline;
             Decision decision = ask(host, new GuardRequest(job, lastAttempt));
-            if (decision == Decision.PROCEED) {
+            if (decision == Decision.PROCEED || (decision == Decision.WAIT && lastAttempt)) {
                 break;
             }
-            if (decision == Decision.REFUSE || lastAttempt) {
+            if (decision == Decision.REFUSE) {
                 listener.accept(State.CANCELED);
                 cancel();
                 return;
@@ -131,9 +131,7 @@ final class SimulatedGuard {
             return;
         }
         host.unit().stopManually();
+        host.unit().startManually();
         host.unit().setJobWaiting(false);
-        if (job == Job.RESTART) {
-            host.unit().startManually();
-        }
     }
 }

@@ -446,11 +446,6 @@ final class SimulatedUnit implements EtcdUnit {
         return jobWaiting || stopping;
     }
 
-    @Override
-    public boolean isStopRequested() {
-        return aboutToStop;
-    }
-
     ActiveState activeState() {
         if (node.phase() == Phase.DOWN) {
             if (autoRestartPending) {

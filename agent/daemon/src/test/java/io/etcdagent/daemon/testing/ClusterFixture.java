@@ -101,7 +101,8 @@ public final class ClusterFixture {
                     Optional.of("timed out").filter(ignored -> readFails && !unreachable),
                     Optional.of("refused").filter(ignored -> unreachable),
                     unreachable ? liveness : Liveness.ALIVE,
-                    tlsFailure.filter(ignored -> unreachable));
+                    tlsFailure.filter(ignored -> unreachable),
+                    unreachable && tlsFailure.isPresent());
         }
     }
 

@@ -423,7 +423,7 @@ final class NospaceOperation extends Operation {
 
     /**
      * Adds the steps to raise the quota manually. Agents cannot restart members during the alarm, because the restart
-     * lock needs a new lease. For the same reason, the guard would block a plain restart.
+     * lock needs a new lease.
      */
     private Notice withQuotaSteps(Notice notice, long dbSize) {
         long suggestedQuota = 2 * Math.max(dbSize, quota.orElse(0));
@@ -432,7 +432,7 @@ final class NospaceOperation extends Operation {
                 .withNext("Before each restart, check that all members are healthy", "etcd-agentctl members")
                 .withNext(
                         "After raising the quota, run on one host at a time",
-                        localEtcd.unit().manualCommands().bypassingGuard("restart"))
+                        localEtcd.unit().manualCommands().restart())
                 .withNext(RETRY);
     }
 

@@ -1,0 +1,80 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * Writes the disruption record for a pending systemd job. Its only gate is the quorum. {@link CrashRecovery} removes the
+ * record.
+ *
+ * <p>This operation never starts or stops a unit. Doing so would replace the pending job, and systemd rejects these
+ * requests during shutdown.
+ */
+final class GuardOperation extends Operation implements OperationGates {
+
+    private final ClusterObserver observer;
+    private final MemberLifecycle lifecycle;
+
+    GuardOperation(OperationRun run, ClusterObserver observer, MemberLifecycle lifecycle) {
+        super(run);
+        this.observer = observer;
+        this.lifecycle = lifecycle;
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        Notice success = Notice.of(run.node().label() + " can be stopped now.");
+        try {
+            // Crash recovery runs on this thread, so it sees the pending job before it could remove the record.
+            if (run.isRecordHeldForStop()) {
+                return OperationResult.skipped(success);
+            }
+        } catch (CoordinationException | OperationStoreException e) {
+            return OperationAbortedException.failed(e).toResult(run.request().kind());
+        }
+        SafeStop stop = lifecycle.newStop(run, this);
+        try {
+            stop.acquireLock();
+            stop.writeRecord();
+            stop.recheckAndCommit();
+            // Before the job is released, because the agent must find the record after a crash or a reboot.
+            run.enterPhase(Phase.HOOK, "marking the member as ready to stop");
+            return OperationResult.of(OperationState.SUCCEEDED, success);
+        } catch (OperationAbortedException e) {
+            return run.undo(e);
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    @Override
+    protected OperationResult dryRun() {
+        return dryRun(this);
+    }
+
+    @Override
+    public List<GateView> dryRun(OperationRequest request) {
+        ClusterView cluster = observer.observeCluster();
+        run.recordBaseline(cluster);
+        Optional<String> loss = cluster.members().isEmpty()
+                ? Optional.of("Cannot read the member list.")
+                : new GuardPolicy(cluster, run.node().member(), Map.of()).findQuorumLoss(Optional.empty());
+        return List.of(loss.map(reason -> GateView.fail(GateId.QUORUM_AFTER_STOP, reason))
+                .orElseGet(() -> GateView.pass(GateId.QUORUM_AFTER_STOP, "The other voters form a quorum.")));
+    }
+
+    @Override
+    public List<GateView> evaluateUnderLock(OperationRun operation, RestartLock.Claim claim, boolean recordWritten) {
+        return dryRun(operation.request());
+    }
+}
