@@ -20,7 +20,7 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
-                   large_database, packages, ansible or runbook; needs the Debian layout
+                   procedures, large_database, packages, ansible or runbook; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
@@ -54,6 +54,7 @@ all_scenarios() {
     scenarios_in membership.sh
     scenarios_needing_tools
     scenarios_in upgrade.sh
+    scenarios_in procedures.sh
     scenarios_in scenarios.sh | tail -n 1
 }
 
@@ -157,7 +158,7 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|packages|ansible|runbook) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|packages|ansible|runbook) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
