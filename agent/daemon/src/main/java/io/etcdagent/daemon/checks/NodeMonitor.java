@@ -54,6 +54,9 @@ public final class NodeMonitor implements AutoCloseable {
     /** Confined to the loop thread. */
     private DatabaseHistory history = DatabaseHistory.EMPTY;
 
+    /** Confined to the loop thread. Negative before the first measurement. */
+    private long measuredPid = -1;
+
     private final long startNanos;
     private volatile @Nullable NodeMeasurements latest;
 
@@ -173,14 +176,17 @@ public final class NodeMonitor implements AutoCloseable {
     }
 
     /**
-     * Takes a measurement and returns the delay until the next one. The delay is shorter after the first measurement,
-     * which lacks etcd's PID. It is also shorter after a critical result, so that a recovery is detected quickly.
+     * Takes a measurement if one is due. It is due early for a new etcd process, whose quota and certificates may have
+     * changed, and while a result is critical, so that a recovery is detected quickly.
      */
     private Duration poll() {
-        boolean first = latest == null;
-        measure();
+        long pid = etcdPid.getAsLong();
         boolean critical = checks().stream().anyMatch(check -> check.state() == CheckState.CRITICAL);
-        return first || critical ? interval.dividedBy(10) : interval;
+        if (pid != measuredPid || critical || age().compareTo(interval) >= 0) {
+            measuredPid = pid;
+            measure();
+        }
+        return interval.dividedBy(10);
     }
 
     /** Takes one measurement. Not thread-safe. */
