@@ -164,6 +164,8 @@ public final class Main {
         shortenHelp(commandLine);
         return commandLine
                 .registerConverter(Duration.class, Main::parseDuration)
+                // Under a sudo rule, "@FILE" would reveal a file of root in an error message.
+                .setExpandAtFiles(false)
                 .setCaseInsensitiveEnumValuesAllowed(true)
                 .setOut(new PrintWriter(ctl.terminal().out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
