@@ -1,11 +1,8 @@
 package io.etcdagent.systemd;
 
-import java.io.ByteArrayOutputStream;
 import java.io.File;
 import java.io.IOException;
-import java.io.InputStream;
 import java.io.InterruptedIOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -31,14 +28,13 @@ public record Command(
         this(argv, timeout, Optional.empty(), Optional.empty());
     }
 
-    /** The maximum size of each captured stream. Only a journal with very long lines exceeds it. */
-    static final int MAX_OUTPUT_BYTES = 2 << 20;
+    static final int MAX_LINES = 2000;
 
     private static final Set<String> EXCLUDED_VARIABLES = Set.of("NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID");
     private static final long POLL_INTERVAL_MILLIS = 5;
 
     /**
-     * The exit status and the last 2 MiB of each output stream.
+     * The exit status and the {@linkplain LineTail last lines} of each output stream.
      *
      * @param exitStatus the exit status, or 128 plus the signal number if the process was killed
      */
@@ -61,10 +57,15 @@ public record Command(
      *     flag is preserved). The process and its descendants are killed first.
      */
     public Result run() throws IOException {
+        return run(new LineTail(MAX_LINES), Long.MAX_VALUE).orElseThrow();
+    }
+
+    /** Like {@link #run()}, but kills the process and returns empty if its standard output exceeds the limit. */
+    Optional<Result> run(LineTail out, long maxBytes) throws IOException {
         long startNanos = System.nanoTime();
         Process process = start();
         try {
-            return await(process, startNanos);
+            return await(process, startNanos, out, maxBytes);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new InterruptedIOException(this + " was interrupted");
@@ -96,38 +97,24 @@ public record Command(
      * Waits for the process to exit while collecting its output. Reads never block, so a full pipe cannot cause a
      * deadlock, and a grandchild that keeps a pipe open causes no delay.
      */
-    private Result await(Process process, long startNanos) throws IOException, InterruptedException {
-        ByteArrayOutputStream out = new ByteArrayOutputStream();
-        ByteArrayOutputStream err = new ByteArrayOutputStream();
+    private Optional<Result> await(Process process, long startNanos, LineTail out, long maxBytes)
+            throws IOException, InterruptedException {
+        LineTail err = new LineTail(MAX_LINES);
+        long outputBytes = 0;
         boolean exited;
         do {
             if (System.nanoTime() - startNanos > timeout.toNanos()) {
                 throw new IOException(this + " timed out after " + timeout.toMillis() + " ms and was killed");
             }
-            exited = process.waitFor(POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
-            readAvailable(process.getInputStream(), out);
-            readAvailable(process.getErrorStream(), err);
+            boolean hasOutput = process.getInputStream().available() > 0;
+            exited = process.waitFor(hasOutput ? 0 : POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+            outputBytes += out.readAvailable(process.getInputStream());
+            err.readAvailable(process.getErrorStream());
+            if (outputBytes > maxBytes) {
+                return Optional.empty();
+            }
         } while (!exited);
-        return new Result(process.exitValue(), tail(out), tail(err));
-    }
-
-    /**
-     * Reads only the available bytes, so that continuous output cannot delay the timeout check. Old output is dropped
-     * before the buffer exceeds 4 MiB, because the agent's heap is 32 MiB.
-     */
-    private static void readAvailable(InputStream in, ByteArrayOutputStream buffer) throws IOException {
-        buffer.writeBytes(in.readNBytes(in.available()));
-        if (buffer.size() > MAX_OUTPUT_BYTES * 3 / 2) {
-            byte[] bytes = buffer.toByteArray();
-            buffer.reset();
-            buffer.write(bytes, bytes.length - MAX_OUTPUT_BYTES, MAX_OUTPUT_BYTES);
-        }
-    }
-
-    private static String tail(ByteArrayOutputStream buffer) {
-        byte[] bytes = buffer.toByteArray();
-        int from = Math.max(0, bytes.length - MAX_OUTPUT_BYTES);
-        return new String(bytes, from, bytes.length - from, StandardCharsets.UTF_8);
+        return Optional.of(new Result(process.exitValue(), out.text(), err.text()));
     }
 
     private static void kill(Process process) {

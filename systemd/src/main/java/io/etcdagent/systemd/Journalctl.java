@@ -3,8 +3,10 @@ package io.etcdagent.systemd;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * Reads unit logs with journalctl(1). Every call has a timeout. Reading the journal requires root or membership in the
@@ -18,6 +20,10 @@ public final class Journalctl {
     /** The maximum number of entries that a follower reads per call. */
     static final int PAGE_SIZE = 1000;
 
+    /** Limits the time for reading a tail. A single entry can have megabytes, and any number of lines. */
+    private static final int MAX_TAIL_BYTES = 4 << 20;
+
+    private static final String INVOCATION_FILTER = "_SYSTEMD_INVOCATION_ID=";
     private static final String CURSOR_PREFIX = "-- cursor: ";
 
     private final String program;
@@ -35,24 +41,30 @@ public final class Journalctl {
 
     /** Returns the latest log lines of a unit, including systemd's messages about it, oldest first. */
     public List<String> tail(UnitName unit, int lines) throws SystemdException {
-        String description = "the journal of " + unit;
-        Command.Result result = run(description, List.of("--output=cat", "--lines=" + lines, "--unit=" + unit));
-        if (!result.succeeded()) {
-            throw readFailure(description, result);
-        }
-        return lastLines(result.stdout().lines().toList(), lines);
+        return readTail(unit.value(), "--unit=" + unit, lines);
     }
 
     /**
      * Returns the latest log lines of an invocation, oldest first. The list is empty if its log has been rotated away.
      */
     public List<String> tailInvocation(String invocationId, int lines) throws SystemdException {
-        return lastLines(readPage(invocationId, lines, Optional.empty()).lines(), lines);
+        return readTail("invocation " + invocationId, INVOCATION_FILTER + invocationId, lines);
     }
 
-    /** Returns the last lines. An entry can span several lines, so journalctl may return more than requested. */
-    private static List<String> lastLines(List<String> allLines, int lines) {
-        return List.copyOf(allLines.subList(Math.max(0, allLines.size() - lines), allLines.size()));
+    private List<String> readTail(String source, String filter, int maxLines) throws SystemdException {
+        LineTail tail = new LineTail(maxLines);
+        if (read(source, List.of("--lines=" + maxLines, filter), tail, MAX_TAIL_BYTES)) {
+            return tail.lines();
+        }
+        // The log is flooded, so read it from its end. That is not the default, because it reverses multiline entries.
+        AtomicInteger count = new AtomicInteger();
+        tail = new LineTail(maxLines, line -> count.incrementAndGet() <= maxLines);
+        read(source, List.of("--reverse", "--lines=" + maxLines, filter), tail, MAX_TAIL_BYTES);
+        List<String> lines = new ArrayList<>(tail.lines());
+        // Empty lines stand for the unread entries, because a short result would pass for a complete log.
+        lines.addAll(Collections.nCopies(maxLines - lines.size(), ""));
+        Collections.reverse(lines);
+        return lines;
     }
 
     /** Returns a follower for the log of an invocation. */
@@ -75,61 +87,44 @@ public final class Journalctl {
         }
 
         /**
-         * Returns the lines logged since the previous call, oldest first and at most one page. If the page exceeds 2
-         * MiB, its oldest lines are dropped.
+         * Returns the lines logged since the previous call, oldest first and at most one page.
          *
          * @throws SystemdException if the journal cannot be read; the cursor is then not advanced
          */
         public List<String> readNewLines() throws SystemdException {
-            Page next = readPage(invocationId, PAGE_SIZE, cursor);
-            cursor = next.cursor().or(() -> cursor);
-            return next.lines();
+            List<String> options = new ArrayList<>(List.of("--show-cursor", "--lines=" + PAGE_SIZE));
+            cursor.ifPresent(position -> options.add("--after-cursor=" + position));
+            options.add(INVOCATION_FILTER + invocationId);
+            LineTail page = new LineTail(PAGE_SIZE + 1);
+            read("invocation " + invocationId, options, page, Long.MAX_VALUE);
+            List<String> lines = new ArrayList<>(page.lines());
+            // Only the last line can be the cursor. Earlier lines that resemble one are the unit's output.
+            int last = lines.size() - 1;
+            if (last >= 0 && lines.get(last).startsWith(CURSOR_PREFIX)) {
+                cursor = Optional.of(lines.remove(last).substring(CURSOR_PREFIX.length()));
+            }
+            return lines;
         }
     }
-
-    /** A page of log lines, with the cursor of its last entry if there is one. */
-    private record Page(List<String> lines, Optional<String> cursor) {}
 
     /**
-     * Reads the latest entries of an invocation, or the first entries after a cursor.
-     *
-     * <p>Uses plain text, because journalctl's JSON output omits messages over 4 KiB and encodes colored ones as byte
-     * arrays.
+     * Runs journalctl, and returns whether its output was within the limit. Uses plain text, because the JSON output
+     * omits messages over 4 KiB and encodes colored ones as byte arrays.
      */
-    private Page readPage(String invocationId, int entries, Optional<String> after) throws SystemdException {
-        String description = "the journal of invocation " + invocationId;
-        List<String> options = new ArrayList<>(List.of("--output=cat", "--show-cursor", "--lines=" + entries));
-        after.ifPresent(cursor -> options.add("--after-cursor=" + cursor));
-        options.add("_SYSTEMD_INVOCATION_ID=" + invocationId);
-        Command.Result result = run(description, options);
-        // With --show-cursor, journalctl 252 fails without a message if there is no entry.
-        boolean noEntry = result.equals(new Command.Result(1, "", ""));
-        if (!result.succeeded() && !noEntry) {
-            throw readFailure(description, result);
-        }
-        // Only the last line can be the cursor. Earlier lines that resemble one are the unit's output.
-        List<String> outputLines = result.stdout().lines().toList();
-        int last = outputLines.size() - 1;
-        return last >= 0 && outputLines.get(last).startsWith(CURSOR_PREFIX)
-                ? new Page(
-                        outputLines.subList(0, last),
-                        Optional.of(outputLines.get(last).substring(CURSOR_PREFIX.length())))
-                : new Page(outputLines, Optional.empty());
-    }
-
-    private Command.Result run(String description, List<String> options) throws SystemdException {
-        List<String> argv = new ArrayList<>(List.of(program, "--quiet", "--no-pager"));
+    private boolean read(String source, List<String> options, LineTail output, long maxBytes) throws SystemdException {
+        List<String> argv = new ArrayList<>(List.of(program, "--quiet", "--no-pager", "--output=cat"));
         argv.addAll(options);
         try {
-            return new Command(argv, timeout).run();
+            Command.Result result =
+                    new Command(argv, timeout).run(output, maxBytes).orElse(null);
+            // With --show-cursor, journalctl 252 fails without a message if there is no entry.
+            if (result != null && !result.succeeded() && !result.equals(new Command.Result(1, "", ""))) {
+                throw new IOException("access requires root or the systemd-journal group (exit " + result.exitStatus()
+                        + ": " + result.firstErrorLine() + ")");
+            }
+            return result != null;
         } catch (IOException e) {
-            throw new SystemdException("cannot read " + description + ": " + e.getMessage(), e);
+            throw new SystemdException("cannot read the journal of " + source + ": " + e.getMessage(), e);
         }
-    }
-
-    private static SystemdException readFailure(String description, Command.Result result) {
-        return new SystemdException(
-                "cannot read " + description + ": access requires root or the systemd-journal group (exit "
-                        + result.exitStatus() + ": " + result.firstErrorLine() + ")");
     }
 }

@@ -58,7 +58,7 @@ class CommandTest {
                 .run();
 
         assertEquals("done\n", result.stdout());
-        assertEquals(1_000_000, result.stderr().length());
+        assertEquals("e".repeat(128 << 10) + "...e", result.stderr());
     }
 
     @Test
@@ -76,7 +76,7 @@ class CommandTest {
     void run_outputOverLimit_keepsTail() throws Exception {
         String output = shell("yes | head -c 5000000; echo done", TIMEOUT).run().stdout();
 
-        assertEquals(Command.MAX_OUTPUT_BYTES, output.length());
+        assertEquals(Command.MAX_LINES, output.lines().count());
         assertTrue(output.endsWith("y\ndone\n"));
     }
 

@@ -13,6 +13,8 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Uses a fake journalctl that is backed by a file and mimics the behavior of systemd 252. */
 class JournalctlTest {
@@ -75,6 +77,26 @@ class JournalctlTest {
                 Files.readAllLines(directory.resolve("calls")));
     }
 
+    /** A caller takes a short result for the whole log, and trusts its first lines. */
+    @Test
+    void tailInvocation_longLines_keepsFirstLine() throws Exception {
+        appendEntries("real", "x".repeat(3 << 20), "forged");
+
+        assertEquals("real", journal.tailInvocation(INVOCATION_ID, 10).get(0));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"yes", "cat /dev/zero"})
+    void tailInvocation_endlessFlood_returnsLatestEntriesAsIncompleteLog(String flood) throws Exception {
+        String script = "case $* in *--reverse*) echo trace; echo fatal ;; esac; exec " + flood;
+        journal = new Journalctl(StubScript.write(directory.resolve("flooded"), script), Duration.ofSeconds(30));
+
+        List<String> lines = journal.tailInvocation(INVOCATION_ID, 2000);
+
+        assertEquals(2000, lines.size());
+        assertEquals(List.of("fatal", "trace"), lines.subList(1998, 2000));
+    }
+
     @Test
     void follow_returnsEachLineOnce() throws Exception {
         assertEquals(List.of(), follower.readNewLines());
@@ -121,9 +143,8 @@ class JournalctlTest {
         assertEquals(entries.subList(Journalctl.PAGE_SIZE, entries.size()), follower.readNewLines());
     }
 
-    /** The total size of the lines exceeds the output limit of a command. */
     @Test
-    void follow_pageOverOutputLimit_keepsLatestLines() throws Exception {
+    void follow_longLines_keepsLatestLines() throws Exception {
         List<String> lines = numberedLines(Journalctl.PAGE_SIZE).stream()
                 .map(line -> line + "x".repeat(5000))
                 .toList();

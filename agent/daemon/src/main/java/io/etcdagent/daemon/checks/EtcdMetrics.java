@@ -36,9 +36,8 @@ public record EtcdMetrics(
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
 
     /** Matches one line of a disk, server or storage metric in the Prometheus text format. */
-    private static final Pattern SAMPLE = Pattern.compile(
-            "^(etcd_(?:disk|server|debugging_mvcc)_\\w+(?:\\{le=\"" + NUMBER + "\"\\})?) (" + NUMBER + ")\n",
-            Pattern.MULTILINE);
+    static final Pattern SAMPLE =
+            Pattern.compile("etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
 
     /**
      * A latency histogram.
@@ -102,11 +101,7 @@ public record EtcdMetrics(
         List<String> failures = new ArrayList<>();
         for (URI url : urls) {
             try {
-                EtcdHttp.Response response = http.get(url, "/metrics", REQUEST_TIMEOUT);
-                if (response.status() != 200) {
-                    throw new IOException("HTTP status " + response.status());
-                }
-                return parse(response.body(), timestampNanos);
+                return parse(http.readMetrics(url, SAMPLE, REQUEST_TIMEOUT), timestampNanos);
             } catch (IOException e) {
                 failures.add(url + "/metrics: " + e.getMessage());
             }
@@ -115,13 +110,13 @@ public record EtcdMetrics(
     }
 
     /**
-     * Parses a metrics page.
+     * Parses the lines of a metrics page that match {@link #SAMPLE}.
      *
      * @throws IOException if the page is truncated or not from etcd
      */
-    static EtcdMetrics parse(String page, long timestampNanos) throws IOException {
+    static EtcdMetrics parse(List<String> lines, long timestampNanos) throws IOException {
         Map<String, Double> samples = new LinkedHashMap<>();
-        SAMPLE.matcher(page).results().forEach(line -> samples.put(line.group(1), Double.valueOf(line.group(2))));
+        lines.stream().map(line -> line.split(" ", 2)).forEach(pair -> samples.put(pair[0], Double.valueOf(pair[1])));
         return new EtcdMetrics(
                 timestampNanos,
                 histogram(samples, "etcd_disk_wal_fsync_duration_seconds"),

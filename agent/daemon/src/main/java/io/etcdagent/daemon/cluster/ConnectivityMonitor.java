@@ -25,7 +25,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -51,8 +50,7 @@ public final class ConnectivityMonitor implements AutoCloseable {
 
     private static final Duration IDLE_INTERVAL = Duration.ofHours(1);
 
-    private static final Pattern PROCESS_START_TIME =
-            Pattern.compile("^process_start_time_seconds (\\S+)$", Pattern.MULTILINE);
+    private static final Pattern PROCESS_START_TIME = Pattern.compile("process_start_time_seconds \\S{1,32}");
 
     @FunctionalInterface
     private interface MemberQuery<T> {
@@ -170,12 +168,9 @@ public final class ConnectivityMonitor implements AutoCloseable {
     }
 
     private String readStartTime(URI endpoint) throws IOException {
-        Matcher matcher = PROCESS_START_TIME.matcher(
-                http.get(endpoint, "/metrics", METRICS_TIMEOUT).body());
-        if (!matcher.find()) {
-            throw new IOException("the metrics have no process start time");
-        }
-        return matcher.group(1);
+        return http.readMetrics(endpoint, PROCESS_START_TIME, METRICS_TIMEOUT).stream()
+                .findFirst()
+                .orElseThrow(() -> new IOException("the metrics have no process start time"));
     }
 
     /** Queries the members in parallel, and returns the results of those that responded. */

@@ -8,12 +8,12 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.LogLine;
-import io.etcdagent.daemon.unit.LogTail;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -197,7 +197,7 @@ public final class Diagnostics {
         List<LogLine> previous = List.of();
         if (logFile.isPresent()) {
             try {
-                current.addAll(InvocationLog.fromLatest(EtcdLog.parse(LogTail.read(logFile.get(), MAX_LOG_LINES)))
+                current.addAll(InvocationLog.fromLatest(EtcdLog.parse(LineTail.readFile(logFile.get(), MAX_LOG_LINES)))
                         .lines());
             } catch (IOException e) {
                 skippedChecks.add("Cannot read etcd's log file " + logFile.get() + ": " + e);

@@ -17,7 +17,7 @@ public final class EtcdOutput {
 
     /** Matches the whole line in both of etcd's log formats, so that a key name in another message cannot match. */
     private static final Pattern READY = Pattern.compile("[\\d-]+ [\\d:.]+ I \\| embed: ready to serve client requests"
-            + "|\\{(?:\"\\w+\":\"[^\"]*\",)*\"msg\":\"ready to serve client requests\"}");
+            + "|\\{(?:\"\\w+\":\"[^\"]*\",)*+\"msg\":\"ready to serve client requests\"}");
 
     /** Matches the lines in which etcd logs its environment or its arguments, up to the first value. */
     private static final Pattern SETTING_PREFIX = Pattern.compile(

@@ -1,9 +1,11 @@
 package io.etcdagent.daemon.etcd;
 
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.systemd.LineTail;
 import io.netty.handler.ssl.JdkSslContext;
 import io.netty.handler.ssl.SslContext;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
@@ -13,6 +15,7 @@ import java.net.URI;
 import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -34,18 +37,17 @@ public class EtcdHttp {
 
     private static final Logger log = LoggerFactory.getLogger(EtcdHttp.class);
 
-    private static final int MAX_HEADER_BYTES = 8 << 10;
-
-    /** About ten times the largest expected size of etcd's /metrics response. */
-    private static final int MAX_RESPONSE_BYTES = 2 << 20;
+    /** About ten times the number of samples that any caller selects from a real etcd. */
+    private static final int MAX_SAMPLES = 2000;
 
     private static final Pattern STATUS_LINE = Pattern.compile("HTTP/1\\.\\d ([1-5]\\d\\d)\\b");
 
     private final Optional<ClientTls> tls;
     private final LongSupplier nanoClock;
 
-    /** An HTTP response with any status code. */
-    public record Response(int status, String body) {}
+    private interface ResponseReader<T> {
+        T read(InputStream response) throws IOException;
+    }
 
     /**
      * Thrown when the server closes the connection before the request is sent. With TLS 1.3, a server that rejects the
@@ -71,25 +73,36 @@ public class EtcdHttp {
     }
 
     /**
-     * Sends a GET request.
+     * Returns the complete lines of /metrics that match the pattern. Any client of etcd can add labels to that page,
+     * so only the timeout limits its size.
      *
      * @param timeout the limit for the entire request, excluding DNS resolution
      */
-    public Response get(URI endpoint, String path, Duration timeout) throws IOException {
-        return parseResponse(exchange(endpoint, path, timeout, MAX_RESPONSE_BYTES + 1));
+    public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {
+        return exchange(endpoint, "/metrics", timeout, response -> {
+            byte[] start = response.readNBytes("HTTP/1.0 200 ".length());
+            Matcher status = STATUS_LINE.matcher(new String(start, StandardCharsets.ISO_8859_1));
+            if (!status.lookingAt()) {
+                throw new IOException("not an HTTP/1 response");
+            }
+            if (!status.group(1).equals("200")) {
+                throw new IOException("HTTP status " + status.group(1));
+            }
+            // The headers are skipped like any other line that is not a sample.
+            LineTail samples = new LineTail(MAX_SAMPLES, sample.asMatchPredicate());
+            samples.read(response, Long.MAX_VALUE);
+            return samples.lines();
+        });
     }
 
-    /**
-     * Like {@link #get}, but returns after the first byte of the response. On the peer port, etcd can take seconds to
-     * close the connection.
-     */
+    /** Waits for the first byte of a response. On the peer port, etcd can take seconds to close the connection. */
     public void probe(URI endpoint, String path, Duration timeout) throws IOException {
-        if (exchange(endpoint, path, timeout, 1).length == 0) {
+        if (exchange(endpoint, path, timeout, InputStream::read) < 0) {
             throw new IOException("connection closed without a response");
         }
     }
 
-    private byte[] exchange(URI endpoint, String path, Duration timeout, int maxBytes) throws IOException {
+    private <T> T exchange(URI endpoint, String path, Duration timeout, ResponseReader<T> reader) throws IOException {
         if (Thread.currentThread().isInterrupted()) {
             throw new InterruptedIOException("the agent is shutting down");
         }
@@ -100,7 +113,7 @@ public class EtcdHttp {
             Socket socket = connect(plainSocket, endpoint);
             String request = "GET " + path + " HTTP/1.0\r\nHost: " + endpoint.getRawAuthority() + "\r\n\r\n";
             send(socket, request);
-            return socket.getInputStream().readNBytes(maxBytes);
+            return reader.read(socket.getInputStream());
         } catch (UnknownHostException e) {
             throw new IOException("cannot resolve host " + UrlHost.of(endpoint), e);
         } catch (IOException e) {
@@ -131,29 +144,6 @@ public class EtcdHttp {
                         log.debug("Cannot close the connection to etcd: {}", e.getMessage());
                     }
                 });
-    }
-
-    private static Response parseResponse(byte[] response) throws IOException {
-        String headers =
-                new String(response, 0, Math.min(response.length, MAX_HEADER_BYTES), StandardCharsets.ISO_8859_1);
-        int headerEnd = headers.indexOf("\r\n\r\n");
-        if (headerEnd < 0) {
-            throw new IOException(
-                    response.length < MAX_HEADER_BYTES
-                            ? "incomplete response headers"
-                            : "response headers exceed " + MAX_HEADER_BYTES + " bytes");
-        }
-        Matcher status = STATUS_LINE.matcher(headers);
-        if (!status.lookingAt()) {
-            throw new IOException("not an HTTP/1 response");
-        }
-        if (response.length > MAX_RESPONSE_BYTES) {
-            throw new IOException("response exceeds " + MAX_RESPONSE_BYTES + " bytes");
-        }
-        int bodyStart = headerEnd + 4;
-        return new Response(
-                Integer.parseInt(status.group(1)),
-                new String(response, bodyStart, response.length - bodyStart, StandardCharsets.UTF_8));
     }
 
     private Socket connect(Socket plainSocket, URI endpoint) throws IOException {

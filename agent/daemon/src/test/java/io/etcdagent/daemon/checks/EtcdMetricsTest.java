@@ -7,7 +7,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram.Bucket;
+import io.etcdagent.systemd.LineTail;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.OptionalDouble;
 import org.junit.jupiter.api.Test;
@@ -56,7 +59,7 @@ class EtcdMetricsTest {
                         OptionalDouble.of(7),
                         OptionalDouble.empty(),
                         OptionalDouble.empty()),
-                EtcdMetrics.parse(PAGE, 5));
+                parse(PAGE, 5));
     }
 
     /** etcd may exit in the middle of a response, and a truncated number must not be parsed. */
@@ -65,12 +68,12 @@ class EtcdMetricsTest {
     void parse_truncatedPage_throws(String cutPoint) {
         String truncated = PAGE.substring(0, PAGE.indexOf(cutPoint));
 
-        assertThrows(IOException.class, () -> EtcdMetrics.parse(truncated, 0));
+        assertThrows(IOException.class, () -> parse(truncated, 0));
     }
 
     @Test
     void parse_unrelatedPage_throws() {
-        IOException e = assertThrows(IOException.class, () -> EtcdMetrics.parse("<html>\n", 0));
+        IOException e = assertThrows(IOException.class, () -> parse("<html>\n", 0));
 
         assertTrue(String.valueOf(e.getMessage()).contains("not from etcd"), e::toString);
     }
@@ -89,11 +92,17 @@ class EtcdMetricsTest {
 
     @Test
     void isSameProcess_counterDecreased_returnsFalse() throws Exception {
-        EtcdMetrics first = EtcdMetrics.parse(PAGE, 0);
-        EtcdMetrics later = EtcdMetrics.parse(PAGE.replace("_count 6", "_count 7"), 0);
+        EtcdMetrics first = parse(PAGE, 0);
+        EtcdMetrics later = parse(PAGE.replace("_count 6", "_count 7"), 0);
 
         assertTrue(later.isSameProcess(first));
         assertFalse(first.isSameProcess(later));
+    }
+
+    private static EtcdMetrics parse(String page, long timestampNanos) throws IOException {
+        LineTail samples = new LineTail(100, EtcdMetrics.SAMPLE.asMatchPredicate());
+        samples.readAvailable(new ByteArrayInputStream(page.getBytes(StandardCharsets.UTF_8)));
+        return EtcdMetrics.parse(samples.lines(), timestampNanos);
     }
 
     private static Histogram histogram(long upTo1, long upTo2, long upTo4, long count) {

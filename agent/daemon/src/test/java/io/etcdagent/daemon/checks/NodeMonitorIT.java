@@ -17,7 +17,12 @@ import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.LocalCluster;
 import io.etcdagent.testkit.TestCertificates;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.HttpURLConnection;
+import java.net.Proxy;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -27,8 +32,11 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.LongSupplier;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class NodeMonitorIT {
 
@@ -71,6 +79,42 @@ class NodeMonitorIT {
             assertFalse(latest.backendCommit().buckets().isEmpty());
             assertEquals(OptionalLong.of(2L << 30), measurements.quota(), "the metric overrides the configured quota");
         }
+    }
+
+    /** etcd turns each value of a request header into a label, between the disk metrics and the leader changes. */
+    @Tag("long")
+    @ParameterizedTest
+    @CsvSource({"45, 200000", "2500, 1000"})
+    void measure_metricsInflatedByClient_readsMetrics(int labels, int labelLength) throws Exception {
+        try (LocalCluster cluster = LocalCluster.plain(1, List.of())) {
+            URI endpoint = cluster.member(0).clientUrl();
+            for (int i = 0; i < labels; i++) {
+                requestStatus(endpoint, i + "x".repeat(labelLength));
+            }
+            try (InputStream page = endpoint.resolve("/metrics")
+                    .toURL()
+                    .openConnection(Proxy.NO_PROXY)
+                    .getInputStream()) {
+                assertTrue(page.readAllBytes().length > labels * labelLength, "etcd did not record the header");
+            }
+
+            NodeMeasurements measurements = measureOnce(sources(List.of(endpoint), List.of(), List.of()));
+
+            assertEquals(Optional.empty(), measurements.etcdMetricsFailure());
+            EtcdMetrics metrics = measurements.latestEtcdMetrics().orElseThrow();
+            assertEquals(1, metrics.leaderChanges());
+            assertFalse(metrics.walFsync().buckets().isEmpty());
+            assertFalse(metrics.backendCommit().buckets().isEmpty());
+        }
+    }
+
+    private static void requestStatus(URI endpoint, String apiVersion) throws IOException {
+        HttpURLConnection request = (HttpURLConnection)
+                endpoint.resolve("/v3/maintenance/status").toURL().openConnection(Proxy.NO_PROXY);
+        request.setRequestProperty("Grpc-Metadata-client-api-version", apiVersion);
+        request.setDoOutput(true);
+        request.getOutputStream().write("{}".getBytes(StandardCharsets.UTF_8));
+        request.getInputStream().close();
     }
 
     @Test

@@ -14,9 +14,11 @@ import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -29,6 +31,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class EtcdHttpTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final Pattern SAMPLE = Pattern.compile("sample \\d+");
 
     @TempDir
     private Path directory;
@@ -47,44 +50,52 @@ class EtcdHttpTest {
     }
 
     @Test
-    void get_anyStatus_returnsResponse() throws Exception {
-        respondWith("HTTP/1.0 200 OK\r\nX: y\r\n\r\nhe\nllo");
-        assertEquals(new EtcdHttp.Response(200, "he\nllo"), http.get(url(), "/x", TIMEOUT));
-        respondWith("HTTP/1.1 404 Not Found\r\n\r\n404 page not found");
-        assertEquals(new EtcdHttp.Response(404, "404 page not found"), http.get(url(), "/x", TIMEOUT));
-    }
+    void readMetrics_returnsCompleteMatchingLines() throws Exception {
+        respondWith("HTTP/1.0 200 OK\r\nX: y\r\n\r\nsample 1\nother 2\nsample 3");
 
-    @ParameterizedTest
-    @ValueSource(
-            strings = {
-                "",
-                "HTTP/1.1",
-                "HTTP/1.1 two\r\n\r\n",
-                "SSH-2.0-OpenSSH_9.2\r\n\r\n",
-                "HTTP/1.1 200 OK\r\nDate: x"
-            })
-    void get_malformedResponse_fails(String response) {
-        respondWith(response);
-
-        String message = errorMessage(TIMEOUT);
-
-        assertTrue(
-                message.contains("incomplete response headers") || message.contains("not an HTTP/1 response"), message);
+        assertEquals(List.of("sample 1"), http.readMetrics(url(), SAMPLE, TIMEOUT));
     }
 
     @Test
-    void get_oversizedResponse_fails() {
-        respondWith("HTTP/1.0 200 OK\r\n\r\n" + "x".repeat(3 << 20));
-        assertEquals("response exceeds 2097152 bytes", errorMessage(TIMEOUT));
+    void readMetrics_errorStatus_fails() {
+        respondWith("HTTP/1.1 404 Not Found\r\n\r\n404 page not found");
 
-        respondWith("HTTP/1.0 200 OK\r\nX: " + "x".repeat(100_000));
-        assertTrue(errorMessage(TIMEOUT).contains("response headers exceed"));
+        assertEquals("HTTP status 404", errorMessage(TIMEOUT));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "HTTP/1.1", "HTTP/1.1 two\r\n\r\n", "SSH-2.0-OpenSSH_9.2\r\n\r\n"})
+    void readMetrics_malformedResponse_fails(String response) {
+        respondWith(response);
+
+        assertEquals("not an HTTP/1 response", errorMessage(TIMEOUT));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"xxxxxxxx", "other 2\n"})
+    void readMetrics_inflatedPage_returnsSamplesOnBothSides(String filler) throws Exception {
+        respondWith("HTTP/1.0 200 OK\r\n\r\nsample 1\n" + filler.repeat(400_000) + "\nsample 3\n");
+
+        assertEquals(List.of("sample 1", "sample 3"), http.readMetrics(url(), SAMPLE, TIMEOUT));
+    }
+
+    @Test
+    @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+    void readMetrics_endlessPage_timesOut() {
+        byte[] page = ("HTTP/1.0 200 OK\r\n\r\n" + "sample 1\n".repeat(1000)).getBytes(StandardCharsets.US_ASCII);
+        serveOnce(socket -> {
+            while (true) {
+                socket.getOutputStream().write(page);
+            }
+        });
+
+        assertEquals("timed out after 300 ms", errorMessage(Duration.ofMillis(300)));
     }
 
     /** Bytes arrive often enough that SO_TIMEOUT would never expire. */
     @Test
     @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
-    void get_slowBody_timesOut() {
+    void readMetrics_slowBody_timesOut() {
         byte[] head = "HTTP/1.0 200 OK\r\n\r\n".getBytes(StandardCharsets.US_ASCII);
         trickle(head);
 
@@ -101,13 +112,14 @@ class EtcdHttpTest {
     /** A single TLS record takes many reads, each of which would restart SO_TIMEOUT. */
     @Test
     @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
-    void get_slowTlsRecord_timesOut() throws Exception {
+    void readMetrics_slowTlsRecord_timesOut() throws Exception {
         byte[] recordHeaderFor16Kib = {22, 3, 3, 64, 0};
         TlsFiles files = new TlsFiles(TestCertificates.create(directory).ca(), Optional.empty(), Optional.empty());
         EtcdHttp tlsClient = new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime);
         trickle(recordHeaderFor16Kib);
 
-        IOException e = assertThrows(IOException.class, () -> tlsClient.get(httpsUrl(), "/x", Duration.ofMillis(500)));
+        IOException e = assertThrows(
+                IOException.class, () -> tlsClient.readMetrics(httpsUrl(), SAMPLE, Duration.ofMillis(500)));
 
         assertEquals("timed out after 500 ms", e.getMessage());
     }
@@ -127,17 +139,17 @@ class EtcdHttpTest {
     }
 
     @Test
-    void get_closedPort_reportsConnectionRefused() throws IOException {
+    void readMetrics_closedPort_reportsConnectionRefused() throws IOException {
         server.close();
 
         assertTrue(errorMessage(TIMEOUT).contains("refused"));
     }
 
     @Test
-    void get_httpsWithoutCa_fails() {
+    void readMetrics_httpsWithoutCa_fails() {
         respondWith("");
 
-        IOException e = assertThrows(IOException.class, () -> http.get(httpsUrl(), "/x", TIMEOUT));
+        IOException e = assertThrows(IOException.class, () -> http.readMetrics(httpsUrl(), SAMPLE, TIMEOUT));
 
         assertEquals("no certificate authority is configured", e.getMessage());
     }
@@ -147,7 +159,7 @@ class EtcdHttpTest {
     }
 
     private String errorMessage(Duration timeout) {
-        IOException e = assertThrows(IOException.class, () -> http.get(url(), "/x", timeout));
+        IOException e = assertThrows(IOException.class, () -> http.readMetrics(url(), SAMPLE, timeout));
         return String.valueOf(e.getMessage());
     }
 

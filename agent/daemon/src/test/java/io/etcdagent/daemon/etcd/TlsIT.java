@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -111,13 +112,13 @@ class TlsIT {
                     unreachableMessage(TestConnections.tls(invalidFiles), member.clientUrl()));
         }
         assertThrows(IOException.class, () -> fetchMetrics(noCertificate));
-        assertEquals(200, fetchMetrics(files(ca(), client)).status());
+        assertEquals(1, fetchMetrics(files(ca(), client)).size());
     }
 
     /** Fetches /metrics over HTTPS. */
-    private static EtcdHttp.Response fetchMetrics(TlsFiles files) throws IOException {
+    private static List<String> fetchMetrics(TlsFiles files) throws IOException {
         return new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime)
-                .get(member.clientUrl(), "/metrics", TIMEOUT);
+                .readMetrics(member.clientUrl(), Pattern.compile("etcd_server_has_leader .*"), TIMEOUT);
     }
 
     @Test

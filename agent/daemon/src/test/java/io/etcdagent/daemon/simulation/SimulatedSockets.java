@@ -13,6 +13,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.LongSupplier;
+import java.util.regex.Pattern;
 
 /** The HTTP requests and the peer port of an agent on a simulated host. */
 final class SimulatedSockets extends Network {
@@ -42,13 +43,11 @@ final class SimulatedSockets extends Network {
     public EtcdHttp newHttpClient(Optional<ClientTls> tls, LongSupplier nanoClock) {
         return new EtcdHttp(tls, nanoClock) {
             @Override
-            public Response get(URI endpoint, String path, Duration timeout) throws IOException {
+            public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {
                 EtcdNode node = connect(endpoint, timeout);
-                return new Response(
-                        200,
-                        METRICS + "etcd_server_quota_backend_bytes "
-                                + node.settings().quotaBytes() + "\nprocess_start_time_seconds " + node.startCount()
-                                + "\n");
+                String page = METRICS + "etcd_server_quota_backend_bytes "
+                        + node.settings().quotaBytes() + "\nprocess_start_time_seconds " + node.startCount();
+                return page.lines().filter(sample.asMatchPredicate()).toList();
             }
 
             @Override

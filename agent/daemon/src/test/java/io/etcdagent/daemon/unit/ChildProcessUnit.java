@@ -2,6 +2,7 @@ package io.etcdagent.daemon.unit;
 
 import io.etcdagent.daemon.unit.DetachedProcesses.ProcessRef;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -183,7 +184,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     @Override
     public List<String> logTail(int maxLines) throws UnitException {
         try {
-            return LogTail.read(logFile, maxLines);
+            return LineTail.readFile(logFile, maxLines);
         } catch (IOException e) {
             throw new UnitException("Cannot read " + logFile + ": " + e.getMessage(), e);
         }

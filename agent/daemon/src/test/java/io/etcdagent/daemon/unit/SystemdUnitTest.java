@@ -76,7 +76,7 @@ class SystemdUnitTest {
             #!/bin/sh
             cd "$(dirname "$0")" || exit 9
             case $* in
-            *_SYSTEMD_INVOCATION_ID=*) cat invocation && echo "-- cursor: 1" ;;
+            *_SYSTEMD_INVOCATION_ID=*) cat invocation ;;
             *--unit=etcd.service*) cat journal ;;
             esac
             """;

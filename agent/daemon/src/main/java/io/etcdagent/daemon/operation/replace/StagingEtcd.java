@@ -11,15 +11,12 @@ import io.etcdagent.daemon.preflight.HostPreflight.NextStartReader;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
-import java.io.ByteArrayOutputStream;
+import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -40,7 +37,6 @@ public final class StagingEtcd {
 
     private static final Duration KILL_TIMEOUT = Duration.ofSeconds(10);
     private static final int MAX_LOG_LINES = 200;
-    private static final int MAX_LINE_BYTES = 4096;
 
     /**
      * These settings are passed as environment variables, because etcd ignores unknown variables but rejects unknown
@@ -199,13 +195,16 @@ public final class StagingEtcd {
 
         private final Process process;
         private final InputStream output;
-        private final ByteArrayOutputStream currentLine = new ByteArrayOutputStream();
-        private final Deque<String> lastLines = new ArrayDeque<>();
+        private final LineTail tail;
         private boolean ready;
 
         private Instance(Process process, InputStream output) {
             this.process = process;
             this.output = output;
+            this.tail = new LineTail(MAX_LOG_LINES, line -> {
+                ready |= EtcdOutput.isReadyMessage(line);
+                return true;
+            });
         }
 
         boolean isRunning() {
@@ -214,41 +213,14 @@ public final class StagingEtcd {
 
         /** Returns whether etcd has received the cluster's data up to its own first log entry. */
         boolean isReady() throws IOException {
-            readOutput();
+            tail.readAvailable(output);
             return ready;
         }
 
         /** Returns the reason why etcd exited if it logged one, and otherwise its last log message. */
         String lastMessage() throws IOException {
-            readOutput();
-            return EtcdOutput.findExitReason(List.copyOf(lastLines)).orElse("no output");
-        }
-
-        private void readOutput() throws IOException {
-            byte[] buffer = new byte[MAX_LINE_BYTES];
-            // Output that arrives during this call is left for the next call, so that continuous output cannot keep
-            // this loop running indefinitely.
-            for (int remaining = output.available(); remaining > 0; ) {
-                int count = output.read(buffer);
-                remaining = count < 0 ? 0 : remaining - count;
-                for (int i = 0; i < count; i++) {
-                    if (buffer[i] == '\n') {
-                        endLine();
-                    } else if (currentLine.size() < MAX_LINE_BYTES) {
-                        currentLine.write(buffer[i]);
-                    }
-                }
-            }
-        }
-
-        private void endLine() {
-            String line = currentLine.toString(StandardCharsets.UTF_8);
-            currentLine.reset();
-            ready |= EtcdOutput.isReadyMessage(line);
-            lastLines.addLast(line);
-            if (lastLines.size() > MAX_LOG_LINES) {
-                lastLines.removeFirst();
-            }
+            tail.readAvailable(output);
+            return EtcdOutput.findExitReason(tail.lines()).orElse("no output");
         }
 
         /** Sends SIGTERM to etcd without waiting for it to exit. */
