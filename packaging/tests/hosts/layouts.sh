@@ -82,6 +82,7 @@ enable_authentication() {
     local leader user
     leader=$(leader_host)
     for user in root client "${cluster_hosts[@]/#/member-}"; do
+        etcdctl_with_long_timeout "$leader" user get "$user" >/dev/null 2>&1 && continue
         exits_with 0 etcdctl_with_long_timeout "$leader" user add "$user" --no-password &&
             exits_with 0 etcdctl_with_long_timeout "$leader" user grant-role "$user" root || return 1
     done

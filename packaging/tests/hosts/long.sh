@@ -264,6 +264,10 @@ scenario_rollout_pauses_on_hanging_reboot() {
 shorten_hook_timeout() { restart_agent_with "$1" Environment=ETCD_AGENT_HOOK_TIMEOUT=40; }
 hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q "The result of hook 'reboot' is unknown"; }
 
+scenario_recover_with_flooded_log() {
+    select_victim && assert flood_log "$victim" 5 && assert recover_from_rollback && assert clear_journal "$victim"
+}
+
 scenario_rollout_waits_for_maintenance_window() {
     local window
     window=$(on_host host1 sh -c 'date -d "+2 hours" +%H:%M; date -d "+3 hours" +%H:%M' | paste -sd-)

@@ -161,6 +161,33 @@ http_get() {
         print $socket "GET $ARGV[0] HTTP/1.1\r\nHost: agent\r\nConnection: close\r\n\r\n"; print <$socket>' "$2"
 }
 
+# etcd 3.4 logs the name of a failed login unescaped, as one journal entry. The agent reads the log when it starts.
+scenario_failed_logins_flood_the_log() {
+    local pid
+    expected_down=(host1)
+    assert flood_log host1 60 && assert as_root systemctl restart etcd-agent || return 1
+    pid=$(main_pid host1 etcd-agent)
+    assert await_idle_cluster && assert exits_with 0 ctl host1 diagnose --timeout 60s && assert output_lacks 'Cannot read' &&
+        assert add_drop_in host1 etcd.service '[Service]' Environment=ETCD_SNAPSHOT_COUNT=invalid Restart=no || return 1
+    as_root systemctl restart etcd 2>/dev/null
+    assert exits_with 1 ctl host1 diagnose --timeout 60s && assert output_contains ETCD_SNAPSHOT_COUNT && assert output_lacks 'Cannot read' &&
+        assert [ "$(main_pid host1 etcd-agent)" = "$pid" ] && remove_drop_ins host1 etcd.service && assert clear_journal host1 &&
+        assert as_root systemctl start etcd && assert await 60 has_more_client_writes_than $(($(count_client_writes) + 20))
+}
+
+# flood_log NAME LOGINS: sends logins whose user name has 700,000 lines. The request is a gRPC message with one field.
+flood_log() {
+    perl -e 'print pack "C N/a*", 0, "\x0a\xc0\xb9\x55" . "a\n" x 700_000' >"$hosts_work/login"
+    enable_authentication || return 1
+    run_on_bridge curl --silent --show-error --http2 --max-time 60 --header 'Content-Type: application/grpc' --data-binary "@$hosts_work/login" \
+        --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" --key "$ca_directory/client-key.pem" \
+        "$(client_url "$1")/etcdserverpb.Auth/Authenticate#[1-$2]" >/dev/null &&
+        exits_with 0 etcdctl_with_long_timeout "$1" auth disable && on_host "$1" journalctl --sync &&
+        assert [ "$(on_host "$1" journalctl -u etcd -o cat | wc -c)" -gt $(($2 * 1400000)) ]
+}
+
+clear_journal() { on_host_quietly "$1" journalctl --rotate && on_host_quietly "$1" journalctl --vacuum-size=1; }
+
 scenario_rehearsal_runs_as_etcd_user() {
     local name
     assert configure_rehearsal && assert exits_with 0 ctl host1 backup now && assert await 90 rehearsal_succeeded || return 1
