@@ -122,6 +122,28 @@ scenario_preflight_blocks_restart() {
     assert exits_with 0 ctl host2 gates
 }
 
+scenario_preflight_doubt_allows_restart() {
+    expected_down=(host2)
+    assert on_host host2 touch "$(on_host host2 systemctl show -P FragmentPath etcd)" &&
+        assert exits_with 0 ctl host2 gates && assert output_contains 'changed since' || return 1
+    # etcd ignores this setting once it has data.
+    echo ETCD_INITIAL_ADVERTISE_PEER_URLS=http://192.0.2.1:2390 >>"$(host_root host2)$(settings_file)"
+    # shellcheck disable=SC2016 # for sed
+    assert exits_with 3 ctl host2 restart && assert output_contains 'can be overridden' &&
+        assert exits_with 0 ctl host2 rolling-restart --yes --members host2 --settle 0 --override preflight --reason test &&
+        assert on_host host2 sed -i '$d' "$(settings_file)" && assert on_host host2 systemctl daemon-reload &&
+        assert exits_with 0 ctl host2 restart --settle 0
+}
+
+scenario_replaceable_binary_is_not_run() {
+    expected_down=(host2)
+    assert on_host host2 chown etcd /usr/bin/etcd /usr/bin/etcdctl && assert exits_with 0 on_host host2 etcd-agent --check-config &&
+        assert output_contains '/usr/bin/etcd is owned by' && assert output_contains '/usr/bin/etcdctl is owned by' &&
+        assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'root-owned copy' &&
+        assert exits_with 3 ctl host2 rebuild --dry-run && assert output_contains 'Cannot run the restore tool' &&
+        assert exits_with 0 ctl host2 restart --settle 0 && assert on_host host2 chown root /usr/bin/etcd /usr/bin/etcdctl
+}
+
 scenario_missing_data_blocks_start() {
     local member
     member=$(on_host host2 find "$(data_directory)" -maxdepth 2 -name member)

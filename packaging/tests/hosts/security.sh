@@ -49,7 +49,7 @@ scenario_checks_run_as_etcd_user() {
     # The rescue service's check must still detect a setting that only root can read.
     write_root_file /etc/etcd-private.env 0600 ETCD_FORCE_NEW_CLUSTER=true
     assert add_drop_in host1 etcd.service '[Service]' EnvironmentFile=/etc/etcd-private.env &&
-        assert exits_with 3 as_root etcd-agent --check-start && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
+        assert exits_with 78 as_root etcd-agent --check-start && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
         remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd || return 1
 
     # etcd has been down until now, and the observer's client may take seconds to reconnect.

@@ -1667,6 +1667,7 @@ components:
             The name of a hook to run on each node while its etcd is down. Not valid for defragment. The hooks reboot and
             reboot-if-required reboot the host.
         ifRequired: { type: boolean, default: false, description: "Skip members whose binary, settings and CA files are unchanged since they started. Valid only for restarts without a hook." }
+        overrides: { type: array, items: { type: string }, minItems: 1, maxItems: 1, description: "The soft gates to override on every member. Only preflight is allowed, and not for defragment. Requires a reason." }
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously on each member. Defaults to 2. }
         members:
           type: array
@@ -1733,6 +1734,7 @@ components:
         failureBudget: { type: integer, format: int32, description: The number of members that may fail without pausing the rollout. }
         upgrade: { $ref: "#/components/schemas/UpgradeView", description: Set for an upgrade. }
         window: { type: string, description: The maintenance window. }
+        overrides: { type: array, items: { type: string }, description: The soft gates that are overridden on every member. }
         pause: { $ref: "#/components/schemas/RolloutPause", description: Set while the rollout is paused. }
         notes:
           type: array

@@ -27,19 +27,13 @@ public record DiagnosisReport(
         List<String> skippedChecks,
         String checkedAt) {
 
-    /** Returns a copy with the given findings and skipped checks. */
-    public DiagnosisReport withFindings(List<FindingView> newFindings, List<String> newSkippedChecks) {
-        return copy(newFindings, ruledOut, logTail, newSkippedChecks);
+    /** Returns a copy with the given findings. */
+    public DiagnosisReport withFindings(List<FindingView> newFindings) {
+        return withLogLines(newFindings, ruledOut, logTail);
     }
 
     /** Returns a copy in which the parts that quote etcd's log are replaced. */
-    public DiagnosisReport withLogLines(
-            List<FindingView> newFindings, List<RuledOutView> newRuledOut, List<String> newLogTail) {
-        return copy(newFindings, newRuledOut, newLogTail, skippedChecks);
-    }
-
-    private DiagnosisReport copy(
-            List<FindingView> findings, List<RuledOutView> ruledOut, List<String> logTail, List<String> skippedChecks) {
+    public DiagnosisReport withLogLines(List<FindingView> findings, List<RuledOutView> ruledOut, List<String> logTail) {
         return new DiagnosisReport(
                 memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt);
     }

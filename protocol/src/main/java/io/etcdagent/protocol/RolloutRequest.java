@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param failureBudget the number of members that may fail without pausing the rollout
  * @param dryRun whether to plan the rollout and check the gates without starting it
  * @param window the maintenance window, such as {@code Sat 02:00-05:00}. No member is stopped outside the window
+ * @param overrides the soft gates to override on every member. Only {@code preflight} is allowed
  */
 @Json
 public record RolloutRequest(
@@ -26,7 +27,8 @@ public record RolloutRequest(
         @Nullable String targetVersion,
         int failureBudget,
         boolean dryRun,
-        @Nullable String window) {
+        @Nullable String window,
+        @Nullable List<String> overrides) {
 
     /** Returns a request with no fields set, which restarts all voters. */
     public static RolloutRequest defaults() {
@@ -74,6 +76,10 @@ public record RolloutRequest(
         return copy(builder -> builder.window = value);
     }
 
+    public RolloutRequest withOverrides(@Nullable List<String> value) {
+        return copy(builder -> builder.overrides = value);
+    }
+
     private RolloutRequest copy(Consumer<Builder> change) {
         Builder builder = Builder.from(this);
         change.accept(builder);
@@ -92,6 +98,7 @@ public record RolloutRequest(
         private int failureBudget;
         private boolean dryRun;
         private @Nullable String window;
+        private @Nullable List<String> overrides;
 
         Builder(@Nullable RolloutKind kind) {
             this.kind = kind;
@@ -108,6 +115,7 @@ public record RolloutRequest(
             builder.failureBudget = request.failureBudget;
             builder.dryRun = request.dryRun;
             builder.window = request.window;
+            builder.overrides = request.overrides;
             return builder;
         }
 
@@ -122,7 +130,8 @@ public record RolloutRequest(
                     targetVersion,
                     failureBudget,
                     dryRun,
-                    window);
+                    window,
+                    overrides);
         }
     }
 }

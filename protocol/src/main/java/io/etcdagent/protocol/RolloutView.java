@@ -34,6 +34,7 @@ public record RolloutView(
         int failureBudget,
         @Nullable UpgradeView upgrade,
         @Nullable String window,
+        @Nullable List<String> overrides,
         @Nullable RolloutPause pause,
         List<String> notes,
         List<GateView> gates,
@@ -175,6 +176,7 @@ public record RolloutView(
                 .failureBudget(failureBudget)
                 .upgrade(upgrade)
                 .window(window)
+                .overrides(overrides)
                 .pause(pause)
                 .notes(notes)
                 .gates(gates)
@@ -203,6 +205,7 @@ public record RolloutView(
         private int failureBudget;
         private @Nullable UpgradeView upgrade;
         private @Nullable String window;
+        private @Nullable List<String> overrides;
         private @Nullable RolloutPause pause;
         private List<String> notes = List.of();
         private List<GateView> gates = List.of();
@@ -268,6 +271,11 @@ public record RolloutView(
             return this;
         }
 
+        public Builder overrides(@Nullable List<String> overrides) {
+            this.overrides = overrides;
+            return this;
+        }
+
         public Builder pause(@Nullable RolloutPause pause) {
             this.pause = pause;
             return this;
@@ -309,6 +317,7 @@ public record RolloutView(
                     failureBudget,
                     upgrade,
                     window,
+                    overrides,
                     pause,
                     notes,
                     gates,

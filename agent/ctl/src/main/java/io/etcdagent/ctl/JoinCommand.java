@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
                     + " members and asks for confirmation. The host joins"
                     + " as a learner and is promoted once it has caught up. Old data is moved aside, and a failed join is undone.",
             "With --replace, a dead member is removed first. A live member is removed last, after the new one has been verified.",
-            "Gates that can be overridden: no-client-data, host-lost, no-alarm, settled."
+            "Gates that can be overridden: no-client-data, host-lost, no-alarm, preflight, settled."
         },
         footer = {
             "  etcd-agentctl join https://10.0.0.1:2379 --dry-run",

@@ -98,7 +98,7 @@ final class MembershipCommands {
                 "The update needs a quorum, so change one host at a time. In a cluster of one or two members, use"
                         + " --allow-outage.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum,"
-                        + " peer-listener, settled."
+                        + " peer-listener, preflight, settled."
             },
             footer = {
                 "  etcd-agentctl update-peer-url --dry-run",

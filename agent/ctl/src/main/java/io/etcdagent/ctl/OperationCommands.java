@@ -40,20 +40,11 @@ final class OperationCommands {
         @Mixin
         final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
-        @Option(
-                names = "--override",
-                paramLabel = "GATE",
-                description = "Ignore a failing gate (see etcd-agentctl(1)); requires --reason")
-        private List<String> overrides = new ArrayList<>();
+        @Mixin
+        private final RequestOptions.OverrideOption overrides = new RequestOptions.OverrideOption();
 
         OperationRequest request(OperationKind kind) throws CommandException {
-            if (!overrides.isEmpty()) {
-                reason.require("--override");
-            }
-            // The agent validates the gate names.
-            return OperationRequest.of(kind)
-                    .withReason(reason.text())
-                    .withOverrides(overrides.isEmpty() ? null : overrides);
+            return OperationRequest.of(kind).withReason(reason.text()).withOverrides(overrides.gates(reason));
         }
     }
 
@@ -80,7 +71,7 @@ final class OperationCommands {
                         + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
                         + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, preflight, settled."
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
@@ -196,7 +187,7 @@ final class OperationCommands {
                 "Waits for the restart lock and checks the gates, as 'restart' does. etcd keeps running until the"
                         + " reboot stops it. The lock is released once the host has rebooted and its member is healthy."
                         + " Until then, no other member is stopped.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, preflight, settled."
             },
             footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
     static final class AcquireCommand extends StoppingCommand {
@@ -311,7 +302,7 @@ final class OperationCommands {
                 "The old member is removed permanently. Refused while the local member is responding (run 'stop' first),"
                         + " while another member is unhealthy, or without quorum (see 'rebuild'). If"
                         + " the member was stopped for maintenance, the recovery also ends the maintenance.",
-                "Gates that can be overridden: data-unusable, no-alarm, settled."
+                "Gates that can be overridden: data-unusable, no-alarm, preflight, settled."
             },
             footer = {
                 "  etcd-agentctl recover --dry-run",
@@ -351,7 +342,7 @@ final class OperationCommands {
                         + " other hosts.",
                 "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
                         + " the installed etcd is too old to support this.",
-                "Gates that can be overridden: members-lost, intact-data, wal-applied, latest-data, no-alarm, settled."
+                "Gates that can be overridden: members-lost, intact-data, wal-applied, latest-data, no-alarm, preflight, settled."
             },
             footer = {
                 "  etcd-agentctl rebuild --dry-run",

@@ -2,6 +2,7 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
@@ -29,6 +30,24 @@ final class RequestOptions {
                 throw CommandException.usage(requiredBy + " requires --reason TEXT for the audit log.");
             }
             return reason;
+        }
+    }
+
+    static final class OverrideOption {
+
+        @Option(
+                names = "--override",
+                paramLabel = "GATE",
+                description = "Ignore a failing gate (see etcd-agentctl(1)); requires --reason")
+        private @Nullable List<String> gates;
+
+        /** Returns the names of the gates, which the agent validates, or null if there are none. */
+        @Nullable
+        List<String> gates(ReasonOption reason) throws CommandException {
+            if (gates != null) {
+                reason.require("--override");
+            }
+            return gates;
         }
     }
 

@@ -38,7 +38,8 @@ final class RolloutCommands {
                 "Restart all members, or reboot their hosts, one at a time",
                 "The leader is restarted last. A failure pauses the rolling restart. The rollout runs on the agents,"
                         + " so Ctrl-C does not stop it. Use 'rollout pause' or 'rollout abort' instead."
-                        + " --hook and --reboot require /etc/etcd-agent/cluster.key on every host."
+                        + " --hook and --reboot require /etc/etcd-agent/cluster.key on every host.",
+                "Gates that can be overridden: preflight."
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
@@ -102,7 +103,8 @@ final class RolloutCommands {
                 "Runs the preflight checks on every host and creates a backup before the upgrade starts. Members that"
                         + " already run VERSION are skipped. A failure pauses the upgrade. Until the last member is"
                         + " upgraded, you can roll back by running this command with the previous version. Requires"
-                        + " /etc/etcd-agent/cluster.key on every host."
+                        + " /etc/etcd-agent/cluster.key on every host.",
+                "Gates that can be overridden: preflight."
             },
             footer = {
                 "  etcd-agentctl upgrade 3.6.17 --hook install-etcd-archive --dry-run",
@@ -158,6 +160,9 @@ final class RolloutCommands {
         @Mixin
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
+        @Mixin
+        private final RequestOptions.OverrideOption overrides = new RequestOptions.OverrideOption();
+
         ExitCode start(EtcdAgentCtl ctl, RolloutRequest request)
                 throws AgentException, CommandException, IOException, InterruptedException {
             if (confirmation.isDryRun() && detach) {
@@ -166,6 +171,7 @@ final class RolloutCommands {
             RolloutRequest complete = request.withReason(reason.text())
                     .withSettleSeconds(settle.seconds())
                     .withDryRun(confirmation.isDryRun())
+                    .withOverrides(overrides.gates(reason))
                     .withWindow(window);
             return RolloutCommands.start(ctl, complete, confirmation.isConfirmed(), detach);
         }

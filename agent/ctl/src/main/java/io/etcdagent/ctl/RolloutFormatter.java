@@ -252,6 +252,7 @@ final class RolloutFormatter {
     private static String formatRequest(RolloutView rollout) {
         String options = formatHookOption(rollout.hook())
                 + (rollout.ifRequired() ? " --if-required" : "")
+                + (rollout.overrides() == null ? "" : " --override " + String.join(",", rollout.overrides()))
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
         return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
                 + prefixed(", reason: ", rollout.reason());

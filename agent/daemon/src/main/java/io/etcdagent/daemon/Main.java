@@ -8,11 +8,14 @@ import io.etcdagent.daemon.config.SettingValues;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.EnvironmentFile;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.SystemdException;
@@ -22,6 +25,7 @@ import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Clock;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -37,7 +41,9 @@ public final class Main {
 
     private static final int EXIT_FAILURE = 1;
     private static final int EXIT_USAGE = 2;
-    private static final int EXIT_UNSAFE_START = 3;
+
+    /** EX_CONFIG in sysexits(3). A runtime that crashes or runs out of memory exits with 1, 3, 99 or a signal. */
+    private static final int EXIT_UNSAFE_START = 78;
 
     private static final String HELP = """
             Usage: etcd-agent [--help | --version | --check-config | --check-start | --data-paths]
@@ -69,7 +75,7 @@ public final class Main {
               1  The agent could not start.
               2  Invalid usage or configuration. Also returned by --check-config if the agent cannot
                  connect to etcd, or if etcd would fail to restart.
-              3  With --check-start: etcd must not be started.""";
+             78  With --check-start: etcd must not be started.""";
 
     private final Map<String, String> environment;
     private final PrintStream out;
@@ -174,8 +180,14 @@ public final class Main {
     }
 
     private int checkConfig(ConfigReport report) {
-        ConfigReport checkedReport =
-                report.withCertificates(Clock.systemUTC()).withFileChecks().withPreflight(runPreflight(report));
+        List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
+        RestoredData.findRestoreTool(platform.etcdSearchPath())
+                .flatMap(platform.processLauncher()::blocker)
+                .map(reason -> "A rebuild would be refused: " + reason + ".")
+                .ifPresent(text -> findings.add(new PreflightFinding(Kind.NOT_CHECKED, text, ProcessLauncher.REMEDY)));
+        ConfigReport checkedReport = report.withCertificates(Clock.systemUTC())
+                .withFileChecks()
+                .withPreflight(new PreflightReport(findings));
         checkedReport.print(out);
         checkedReport.errors().forEach(error -> err.println("etcd-agent: " + error));
         return checkedReport.isValid() ? 0 : EXIT_USAGE;
@@ -191,9 +203,8 @@ public final class Main {
         }
         OperationStore store = OperationStore.of(
                 new AtomicFile(report.config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
-        List<PreflightFinding> unsafeFindings = store.withoutExpectedFindings(runPreflight(report)).findings().stream()
-                .filter(finding -> finding.severity() == PreflightFinding.Severity.UNSAFE)
-                .toList();
+        List<PreflightFinding> unsafeFindings =
+                store.withoutExpectedFindings(runPreflight(report)).startBlockers();
         unsafeFindings.forEach(
                 finding -> out.println("etcd must not be started. " + finding.message() + " " + finding.remedy()));
         return unsafeFindings.isEmpty() ? 0 : EXIT_UNSAFE_START;

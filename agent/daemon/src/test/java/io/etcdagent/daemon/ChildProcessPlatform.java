@@ -14,12 +14,14 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.storage.StateDirectory;
+import io.etcdagent.daemon.testing.TrustingLauncher;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ChildProcessHooks;
 import io.etcdagent.daemon.unit.ChildProcessUnit;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.systemd.Command;
@@ -102,6 +104,11 @@ class ChildProcessPlatform extends Platform {
                 .filter(process -> List.of(process.info().arguments().orElse(new String[0]))
                         .contains(argument))
                 .forEach(ProcessHandle::destroyForcibly);
+    }
+
+    @Override
+    protected ProcessLauncher processLauncher() {
+        return new TrustingLauncher();
     }
 
     @Override

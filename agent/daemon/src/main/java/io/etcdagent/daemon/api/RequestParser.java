@@ -52,11 +52,7 @@ final class RequestParser {
         checkTargetVersion(operation.targetVersion(), operation.hook());
         checkSettleSeconds(operation.settleSeconds());
         // Whether the named gates can be overridden is checked later.
-        require(
-                operation.overrides() == null
-                        || operation.overrides().isEmpty()
-                        || !normalizeReason(operation.reason()).isEmpty(),
-                "\"overrides\" requires a \"reason\" for the audit log.");
+        checkOverrideReason(operation.overrides(), operation.reason());
         require(
                 operation.keepRevisions() == null
                         || (operation.kind() == OperationKind.CLEAR_ALARM && operation.keepRevisions() >= 0),
@@ -86,12 +82,23 @@ final class RequestParser {
         return operation;
     }
 
+    private static void checkOverrideReason(@Nullable List<String> gates, @Nullable String reason) throws ApiException {
+        require(
+                gates == null || gates.isEmpty() || !normalizeReason(reason).isEmpty(),
+                "\"overrides\" requires a \"reason\" for the audit log.");
+    }
+
     static RolloutRequest parseRollout(Request request) throws ApiException {
         RolloutRequest rollout = read(request, RolloutRequest.class);
         checkReason(rollout.reason());
         checkHook(rollout.hook());
         checkIfRequired(rollout.ifRequired(), rollout.kind() != RolloutKind.DEFRAGMENT, rollout.hook());
         checkSettleSeconds(rollout.settleSeconds());
+        checkOverrideReason(rollout.overrides(), rollout.reason());
+        require(
+                FieldRules.isRolloutOverrides(rollout.overrides())
+                        && (rollout.overrides() == null || rollout.kind() != RolloutKind.DEFRAGMENT),
+                "A rollout can override only the gate preflight, and only for a restart or an upgrade.");
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
                 "\"hook\" is only valid for restarts and upgrades.");

@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.coordination;
 
+import io.etcdagent.protocol.GateId;
 import java.time.Duration;
+import java.util.List;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -59,6 +61,11 @@ public final class FieldRules {
 
     public static boolean isFailureBudget(int budget) {
         return budget >= 0 && budget <= MAX_FAILURE_BUDGET;
+    }
+
+    /** A rollout can be forged, so it must not override the gates that protect the other members. */
+    public static boolean isRolloutOverrides(@Nullable List<String> gates) {
+        return gates == null || gates.equals(List.of(GateId.PREFLIGHT.wireName()));
     }
 
     public static boolean isReason(@Nullable String text) {

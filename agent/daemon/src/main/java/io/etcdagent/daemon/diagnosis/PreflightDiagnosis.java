@@ -22,7 +22,6 @@ public final class PreflightDiagnosis {
 
     public static DiagnosisReport merge(DiagnosisReport report, PreflightReport preflight) {
         List<FindingView> findings = new ArrayList<>(report.findings());
-        List<String> skippedChecks = new ArrayList<>(report.skippedChecks());
         boolean dataDiagnosed =
                 findings.stream().anyMatch(finding -> finding.recovery() != RecoveryAdvice.NOT_RECOMMENDED);
         boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
@@ -34,7 +33,6 @@ public final class PreflightDiagnosis {
         }
         for (PreflightFinding finding : preflight.findings()) {
             switch (finding.severity()) {
-                case UNKNOWN -> skippedChecks.add(finding.message());
                 // Listed first, because other advice ends with a start that would be refused.
                 case UNSAFE -> {
                     // If etcd has logged why it has no data, that diagnosis is more specific and suggests no start.
@@ -43,7 +41,7 @@ public final class PreflightDiagnosis {
                         findings.add(0, toView(finding));
                     }
                 }
-                case FATAL -> {
+                case FATAL, PREDICTED -> {
                     if (DATA_FINDINGS.contains(finding.kind()) ? !dataDiagnosed : !exitQuoted) {
                         findings.add(toView(finding));
                     }
@@ -57,7 +55,7 @@ public final class PreflightDiagnosis {
                 case NOTE -> {}
             }
         }
-        return report.withFindings(findings, skippedChecks);
+        return report.withFindings(findings);
     }
 
     private static FindingView toView(PreflightFinding finding) {

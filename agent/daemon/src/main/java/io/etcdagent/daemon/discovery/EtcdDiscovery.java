@@ -106,7 +106,8 @@ public final class EtcdDiscovery {
     public NextStart readNextStart(UnitName unit) throws UnitException {
         ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
         if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
-            throw new UnitException("systemd cannot start " + unit + " (" + service.loadState() + ")");
+            throw new UnitException(
+                    UnitException.Kind.LOAD_FAILED, "systemd cannot start " + unit + " (" + service.loadState() + ")");
         }
         List<ConfigProblem> errors = new ArrayList<>();
         List<ConfigProblem> unreadableFiles = new ArrayList<>();
@@ -204,13 +205,13 @@ public final class EtcdDiscovery {
         content.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in " + file)));
     }
 
-    /** Returns the environment files that may exist. A glob that cannot be expanded is returned as is. */
+    /** Returns the environment files that are required or may exist. A glob that cannot be expanded is returned as is. */
     private static List<Path> listEnvironmentFiles(ServiceDefinition service) {
         List<Path> files = new ArrayList<>();
         for (EnvironmentFileEntry entry : service.environmentFiles()) {
             List<ConfigProblem> problems = new ArrayList<>();
             resolveFiles(entry, problems).stream()
-                    .filter(file -> !Files.notExists(file))
+                    .filter(file -> !entry.optional() || !Files.notExists(file))
                     .forEach(files::add);
             if (!problems.isEmpty()) {
                 files.add(Path.of(entry.path()));

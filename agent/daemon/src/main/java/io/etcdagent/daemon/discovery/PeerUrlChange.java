@@ -47,11 +47,13 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
                 .anyMatch(listed -> configuredUrls.value().stream()
                         .anyMatch(configured -> listed.getScheme().equals(configured.getScheme())
                                 && UrlHost.port(listed) == UrlHost.port(configured)
-                                && hasIpAddress(listed) != hasIpAddress(configured)));
+                                && isPossibleAlias(UrlHost.of(listed), UrlHost.of(configured))));
     }
 
-    private static boolean hasIpAddress(URI url) {
-        return IP_ADDRESS.matcher(UrlHost.of(url)).matches();
+    private static boolean isPossibleAlias(String host, String other) {
+        // A name may also be the short form of the other one.
+        return IP_ADDRESS.matcher(host).matches() != IP_ADDRESS.matcher(other).matches()
+                || (host + ".").regionMatches(true, 0, other + ".", 0, Math.min(host.length(), other.length()) + 1);
     }
 
     /** Returns a sentence with both sets of URLs and the source of the setting. */

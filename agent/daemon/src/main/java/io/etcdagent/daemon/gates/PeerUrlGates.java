@@ -59,7 +59,8 @@ public final class PeerUrlGates {
                 .ifPresent(
                         settings -> gates.add(peerListener(settings).toView(GateId.PEER_LISTENER, false, overrides)));
         gates.add(PeerTlsGate.check(cluster, context.manualCommands().unit()));
-        gates.add(PreflightGate.checkRestart(preflight.excluding(Set.of(PreflightFinding.Kind.PEER_URL_MISMATCH))));
+        gates.add(PreflightGate.checkRestart(
+                preflight.excluding(Set.of(PreflightFinding.Kind.PEER_URL_MISMATCH)), overrides));
         return Gate.pruneCauses(gates);
     }
 

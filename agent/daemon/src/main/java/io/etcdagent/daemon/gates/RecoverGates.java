@@ -21,6 +21,7 @@ import io.etcdagent.daemon.gates.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FileSize;
@@ -116,6 +117,9 @@ public final class RecoverGates {
 
         /** etcd cannot be run outside its unit, for example because it runs in a container. */
         record Unsupported(String reason) implements JoinSupport {}
+
+        /** A user other than root could replace etcd's binary. */
+        record Untrusted(String reason) implements JoinSupport {}
 
         /** The unit's settings cannot be read completely. */
         record Unknown(String reason) implements JoinSupport {}
@@ -348,6 +352,9 @@ public final class RecoverGates {
                     "The agent cannot run etcd to copy the data: " + unsupported.reason() + ".",
                     "Add the member manually, with the ETCDCTL_* variables set for a healthy member.",
                     manualSteps);
+        }
+        if (support instanceof JoinSupport.Untrusted untrusted) {
+            return fail("The agent cannot run etcd: " + untrusted.reason() + ".", ProcessLauncher.REMEDY + ".");
         }
         if (support instanceof JoinSupport.Unknown unknown) {
             return fail("Cannot determine etcd's settings. " + unknown.reason() + ".", CHECK_CONFIG);

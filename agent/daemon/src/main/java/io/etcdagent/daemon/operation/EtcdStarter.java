@@ -1,8 +1,6 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.gates.PreflightGate;
-import io.etcdagent.daemon.preflight.PreflightFinding;
-import io.etcdagent.daemon.preflight.PreflightFinding.Severity;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
@@ -22,17 +20,13 @@ public final class EtcdStarter {
      * Queues a systemd start job for etcd without waiting for the result.
      *
      * @throws UnsafeStartException if etcd is not running and must not be started
-     * @throws UnitException if systemd rejected the request or the preflight could not run; a retry may succeed
+     * @throws UnitException if systemd rejected the request; a retry may succeed
      */
     public void start() throws UnitException, UnsafeStartException {
         EtcdUnit unit = localEtcd.unit();
         PreflightReport report = runPreflight();
         // Starting an active unit is always safe: it only cancels a stop job that is still queued in systemd.
         if (!report.startBlockers().isEmpty() && !unit.state().isActive()) {
-            PreflightFinding mostSevere = report.startBlockers().get(0);
-            if (mostSevere.severity() == Severity.UNKNOWN) {
-                throw new UnitException(mostSevere.message());
-            }
             throw new UnsafeStartException(PreflightGate.checkStart(report));
         }
         unit.start();

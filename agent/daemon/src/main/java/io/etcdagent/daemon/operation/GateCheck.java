@@ -73,10 +73,11 @@ public final class GateCheck implements OperationGates {
         return GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()));
     }
 
-    /** Returns the given gates plus the overridable start gates. */
+    /** Returns the given gates plus the overridable gates of an operation that starts etcd. */
     public static Set<GateId> overridableWithStartGates(Set<GateId> gates) {
         Set<GateId> overridable = new TreeSet<>(gates);
         overridable.addAll(StartGates.overridable());
+        overridable.add(GateId.PREFLIGHT);
         return overridable;
     }
 
@@ -147,7 +148,7 @@ public final class GateCheck implements OperationGates {
     private List<GateView> appendPreflightGate(OperationRequest request, List<GateView> otherGates) {
         List<GateView> gates = new ArrayList<>(otherGates);
         if (isFollowedByStart(request)) {
-            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight()));
+            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), overrides(request)));
         }
         return gates;
     }

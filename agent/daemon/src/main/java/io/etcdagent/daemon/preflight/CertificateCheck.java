@@ -9,7 +9,6 @@ import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.tls.AgentPem;
 import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
-import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -25,6 +24,7 @@ import java.util.ArrayList;
 import java.util.Date;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -37,6 +37,7 @@ final class CertificateCheck {
     private static final String RENEW_REMEDY = "Issue a new certificate, which etcd loads without a restart";
 
     private final Optional<Path> agentCa;
+    private final Predicate<Path> isHidden;
     private final ResultCache<List<PreflightFinding>> cache = new ResultCache<>(List::isEmpty);
 
     /**
@@ -45,20 +46,21 @@ final class CertificateCheck {
      * @param agentCa the CA file that the agent uses to verify its member, which may differ from the one that etcd
      *     trusts
      */
-    CertificateCheck(Optional<Path> agentCa) {
+    CertificateCheck(Optional<Path> agentCa, Predicate<Path> isHidden) {
         this.agentCa = agentCa;
+        this.isHidden = isHidden;
     }
 
     /** Returns the TLS files that the settings refer to. */
     static List<Path> files(EtcdSettings settings) {
         return settings.names().stream()
                 .filter(name -> name.matches(".*(cert|key|ca)-file"))
-                .flatMap(name -> file(settings, name).stream())
+                .flatMap(name -> settings.path(name).map(SourcedValue::value).stream())
                 .distinct()
                 .toList();
     }
 
-    List<PreflightFinding> check(EtcdSettings settings, Instant now) throws IOException {
+    List<PreflightFinding> check(EtcdSettings settings, Instant now) {
         // Signature verification is expensive, and one restart runs this check several times.
         Object cacheKey = List.of(
                 settings.names().stream().map(settings::get).toList(),
@@ -75,7 +77,10 @@ final class CertificateCheck {
     private List<PreflightFinding> inspect(EtcdSettings settings, Instant now) {
         List<PreflightFinding> findings = new ArrayList<>();
         if (usesTls(settings, "listen-client-urls")) {
-            List<Path> authorities = Stream.concat(file(settings, "trusted-ca-file").stream(), agentCa.stream())
+            // etcd does not load the agent's CA file, so an error in it says nothing about the next start.
+            Optional<Path> usableAgentCa =
+                    agentCa.filter(ca -> CertificateFile.read(ca).first().isPresent());
+            List<Path> authorities = Stream.concat(file(settings, "trusted-ca-file").stream(), usableAgentCa.stream())
                     .distinct()
                     .toList();
             checkPair(settings, "", authorities, now, findings);
@@ -124,7 +129,7 @@ final class CertificateCheck {
     }
 
     /** Checks a certificate and its key. Returns the certificate if both are set and readable. */
-    private static Optional<CertificateFile> checkPair(
+    private Optional<CertificateFile> checkPair(
             EtcdSettings settings,
             String prefix,
             List<Path> authorities,
@@ -133,7 +138,7 @@ final class CertificateCheck {
         Optional<Path> path = file(settings, prefix + "cert-file");
         Optional<Path> key = file(settings, prefix + "key-file");
         if (path.isEmpty() || key.isEmpty()) {
-            // etcd either generates a certificate (auto-tls) or rejects the settings.
+            // Unless a file is hidden, etcd either generates a certificate (auto-tls) or rejects the settings.
             return Optional.empty();
         }
         try {
@@ -141,12 +146,13 @@ final class CertificateCheck {
             List<X509Certificate> chain = AgentPem.of(path.get()).certificates();
             CertificateFile certificate = CertificateFile.read(path.get());
             Optional<CertificateInfo> info = certificate.first();
+            boolean trusted = authorities.isEmpty() || isTrusted(chain, authorities, now);
             if (info.isPresent() && !isValid(info.get(), now)) {
                 findings.add(invalidCertificate(
                         "The certificate " + path.get() + " is only valid from "
                                 + info.get().notBefore() + " to " + info.get().notAfter() + ".",
                         RENEW_REMEDY));
-            } else if (!authorities.isEmpty() && !isTrusted(chain, authorities, now)) {
+            } else if (!trusted) {
                 findings.add(
                         invalidCertificate(
                                 "The certificate " + path.get() + " does not chain to a valid CA in "
@@ -155,7 +161,8 @@ final class CertificateCheck {
             }
             return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {
-            findings.add(invalidCertificate(
+            findings.add(new PreflightFinding(
+                    Kind.SETTINGS_REJECTED,
                     "Cannot load a TLS file: " + e.getMessage() + ".",
                     "Correct the file or the setting that refers to it"));
             return Optional.empty();
@@ -198,8 +205,8 @@ final class CertificateCheck {
                 .anyMatch(url -> url.getScheme().equals("https"));
     }
 
-    private static Optional<Path> file(EtcdSettings settings, String name) {
-        return settings.path(name).map(SourcedValue::value);
+    private Optional<Path> file(EtcdSettings settings, String name) {
+        return settings.path(name).map(SourcedValue::value).filter(isHidden.negate());
     }
 
     private static PreflightFinding invalidCertificate(String message, String remedy) {

@@ -8,13 +8,13 @@ import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -25,6 +25,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -35,12 +36,13 @@ import java.util.stream.Stream;
  *
  * <p>etcd has no validate-only mode. It is therefore run with the unit's settings, except for an uncreatable data
  * directory and port 0 in every listen URL. It validates the settings, loads the peer certificate, binds its addresses
- * and then fails on the data directory (embed.StartEtcd). Any other result is a rejection. Invariant: the validation
+ * and then fails on the data directory (embed.StartEtcd). Any other error is a rejection. Invariant: the validation
  * process never accesses the member's data, ports or log file. Not thread-safe.
  */
 final class EtcdValidator {
 
-    private static final Duration TIMEOUT = Duration.ofSeconds(5);
+    /** A higher exit status means that the process was killed by a signal. */
+    private static final int MAX_EXIT_STATUS = 128;
 
     /** Not even root can create a directory in /proc. */
     private static final String UNCREATABLE_DIRECTORY = "/proc/etcd-agent-preflight";
@@ -59,16 +61,18 @@ final class EtcdValidator {
             new ResultCache<>(findings -> findings.stream().noneMatch(PreflightFinding::blocksRestart));
 
     private final ProcessLauncher launcher;
+    private final Predicate<Path> isHidden;
 
-    EtcdValidator(ProcessLauncher launcher) {
+    EtcdValidator(ProcessLauncher launcher, Predicate<Path> isHidden) {
         this.launcher = launcher;
+        this.isHidden = isHidden;
     }
 
     /** Returns the version of the binary, or empty if it reports none. */
-    Optional<EtcdVersion> version(NextStart nextStart, Path program) throws IOException {
-        return versionCache.get(ResultCache.fingerprint(program), () -> {
+    Optional<EtcdVersion> version(NextStart nextStart, Deadline deadline) throws IOException {
+        return versionCache.get(ResultCache.fingerprint(nextStart.program()), () -> {
             Matcher matcher = VERSION.matcher(
-                    run(nextStart, program, List.of("--version"), Map.of()).stdout());
+                    run(nextStart, deadline, List.of("--version"), Map.of()).stdout());
             return matcher.find() ? EtcdVersion.parse(matcher.group(1)) : Optional.empty();
         });
     }
@@ -79,24 +83,23 @@ final class EtcdValidator {
      * @param files the files that the settings refer to; a change to any of them invalidates the cached result
      * @throws IOException if etcd times out or cannot be run
      */
-    List<PreflightFinding> validate(NextStart nextStart, Path program, List<Path> files) throws IOException {
+    List<PreflightFinding> validate(NextStart nextStart, List<Path> files, Deadline deadline) throws IOException {
         Object cacheKey = List.of(
                 nextStart.command(),
                 nextStart.configFile(),
                 nextStart.settings().workingDirectory(),
-                ResultCache.fingerprint(program),
+                ResultCache.fingerprint(nextStart.program()),
                 files.stream().map(ResultCache::fingerprint).toList());
         return validationCache.get(
                 cacheKey,
                 () -> nextStart.configFile().isPresent()
                         ? validateFile(
-                                nextStart, program, nextStart.configFile().get())
-                        : validateFlags(nextStart, program));
+                                nextStart, deadline, nextStart.configFile().get())
+                        : validateFlags(nextStart, deadline));
     }
 
-    private List<PreflightFinding> validateFlags(NextStart nextStart, Path program) throws IOException {
-        Map<String, String> variables = variables(nextStart.command());
-        Command.Result result = runWithOverrides(nextStart, program, overrides(nextStart.settings()), variables);
+    private List<PreflightFinding> validateFlags(NextStart nextStart, Deadline deadline) throws IOException {
+        Command.Result result = runWithOverrides(nextStart, deadline, overrides(nextStart.settings()));
         List<PreflightFinding> findings = new ArrayList<>(parseRejection(nextStart, result));
         List<String> unknownSettings = parseUnrecognized(result).stream()
                 .flatMap(name -> nextStart.command().variable(name).stream())
@@ -119,7 +122,8 @@ final class EtcdValidator {
                 "Remove them or correct their names (see etcd --help)");
     }
 
-    private List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file) throws IOException {
+    private List<PreflightFinding> validateFile(NextStart nextStart, Deadline deadline, ConfigFile file)
+            throws IOException {
         Map<String, String> overrides = overrides(nextStart.settings());
         Set<String> replacedKeys = new HashSet<>(OMITTED_SETTINGS);
         replacedKeys.addAll(overrides.keySet());
@@ -128,48 +132,25 @@ final class EtcdValidator {
                         ? "log-outputs: [stderr]\n"
                         : entry.getKey() + ": '" + entry.getValue().replace("'", "''") + "'\n")
                 .collect(Collectors.joining());
-        Path copy;
-        try {
-            copy = writeTemporary(file.rewrite(replacedKeys, overridesYaml));
-        } catch (IOException e) {
-            // A full disk is a common reason for a restart and must not block it.
-            return List.of(new PreflightFinding(
-                    Kind.NOT_CHECKED,
-                    "Skipped the validation of " + file.path() + ": cannot write a temporary copy (" + e.getMessage()
-                            + ").",
-                    "Free up space in /tmp"));
-        }
+        Path copy = Files.createTempFile("etcd-agent-preflight", ".yml");
         List<PreflightFinding> findings = new ArrayList<>();
         try {
+            Files.writeString(copy, file.rewrite(replacedKeys, overridesYaml));
             findings.addAll(parseRejection(
-                    nextStart,
-                    runWithOverrides(
-                            nextStart,
-                            program,
-                            Map.of("config-file", copy.toString()),
-                            variables(nextStart.command()))));
+                    nextStart, runWithOverrides(nextStart, deadline, Map.of("config-file", copy.toString()))));
         } finally {
             Files.deleteIfExists(copy);
         }
-        List<String> unknownSettings = findUnknownKeys(nextStart, program, file);
+        // A timeout of a second run must not discard a rejection.
+        List<String> unknownSettings = findings.isEmpty() ? findUnknownKeys(nextStart, deadline, file) : List.of();
         if (!unknownSettings.isEmpty()) {
             findings.add(ignoredSettings(String.join(", ", unknownSettings) + " in " + file.path()));
         }
         return findings;
     }
 
-    private static Path writeTemporary(String content) throws IOException {
-        Path file = Files.createTempFile("etcd-agent-preflight", ".yml");
-        try {
-            return Files.writeString(file, content);
-        } catch (IOException e) {
-            Files.deleteIfExists(file);
-            throw e;
-        }
-    }
-
     /** etcd reports unknown variables but not unknown config keys, so the keys are passed as variables. */
-    private List<String> findUnknownKeys(NextStart nextStart, Path program, ConfigFile file) throws IOException {
+    private List<String> findUnknownKeys(NextStart nextStart, Deadline deadline, ConfigFile file) throws IOException {
         Map<String, String> variables = new HashMap<>();
         file.settings().forEach((key, value) -> {
             if (file.topLevelKeys().contains(key) && key.matches("[\\w-]+") && value.matches("[^\\x00]+")) {
@@ -181,7 +162,7 @@ final class EtcdValidator {
         variables.put("ETCD_DATA_DIR", "/dev/null/none");
         variables.remove("ETCD_CONFIG_FILE");
         variables.remove("ETCD_LOG_OUTPUTS");
-        Set<String> unrecognized = parseUnrecognized(run(nextStart, program, List.of(), variables));
+        Set<String> unrecognized = parseUnrecognized(run(nextStart, deadline, List.of(), variables));
         // Keys with underscores are always unknown, although data_dir would map to the valid ETCD_DATA_DIR.
         return file.topLevelKeys().stream()
                 .filter(key -> key.contains("_") || unrecognized.contains(EtcdSettings.variable(key)))
@@ -250,11 +231,10 @@ final class EtcdValidator {
      * Runs etcd with the overrides. Each override is passed in the form that the unit uses (flag or variable), so that
      * etcd still rejects a flag that conflicts with its variable.
      */
-    private Command.Result runWithOverrides(
-            NextStart nextStart, Path program, Map<String, String> overrides, Map<String, String> unitVariables)
+    private Command.Result runWithOverrides(NextStart nextStart, Deadline deadline, Map<String, String> overrides)
             throws IOException {
         EtcdCommand command = nextStart.command();
-        Map<String, String> variables = new HashMap<>(unitVariables);
+        Map<String, String> variables = new HashMap<>(variables(command));
         List<String> arguments = new ArrayList<>();
         OMITTED_SETTINGS.forEach(name -> variables.remove(EtcdSettings.variable(name)));
         overrides.forEach((name, value) -> {
@@ -277,28 +257,39 @@ final class EtcdValidator {
             }
             skipValue = replaced && flag.group(2) == null;
         }
-        return run(nextStart, program, arguments, variables);
+        return run(nextStart, deadline, arguments, variables);
     }
 
-    private Command.Result run(NextStart nextStart, Path program, List<String> arguments, Map<String, String> variables)
+    private Command.Result run(
+            NextStart nextStart, Deadline deadline, List<String> arguments, Map<String, String> variables)
             throws IOException {
         List<String> command = new ArrayList<>();
-        command.add(program.toString());
+        command.add(nextStart.program().toString());
         command.addAll(arguments);
         return launcher.run(new Command(
                 command,
-                TIMEOUT,
+                deadline.remaining(),
                 Optional.of(variables),
                 Optional.of(nextStart.settings().workingDirectory()).filter(Files::isExecutable)));
     }
 
-    private static List<PreflightFinding> parseRejection(NextStart nextStart, Command.Result result) {
+    private List<PreflightFinding> parseRejection(NextStart nextStart, Command.Result result) {
         String reason =
                 EtcdOutput.findExitReason(result.stderr().lines().toList()).orElse("");
-        if (reason.contains(UNCREATABLE_DIRECTORY)) {
+        if (reason.contains(UNCREATABLE_DIRECTORY)
+                || CertificateCheck.files(nextStart.settings()).stream()
+                        .anyMatch(file -> isHidden.test(file) && reason.contains(file.getFileName() + ":"))) {
             return List.of();
         }
-
+        // The agent's sandbox or its limits may have caused a signal, or a fatal error of the Go runtime.
+        if (reason.isEmpty()
+                || result.exitStatus() > MAX_EXIT_STATUS
+                || result.stderr().contains("fatal error: ")) {
+            return List.of(new PreflightFinding(
+                    Kind.VALIDATION_CRASHED,
+                    "etcd crashed while validating its configuration (exit status " + result.exitStatus() + ").",
+                    "Check that etcd is installed correctly"));
+        }
         String location = nextStart
                 .configFile()
                 .map(file -> file.path().toString())
@@ -306,11 +297,8 @@ final class EtcdValidator {
                         + ShellWords.quote(nextStart.unit()));
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
-                reason.isEmpty()
-                        ? "etcd rejected its configuration without an error message (exit status " + result.exitStatus()
-                                + ")."
-                        : "etcd's configuration is invalid: "
-                                + nextStart.settings().redact(reason) + (reason.endsWith(".") ? "" : "."),
+                "etcd's configuration is invalid: " + nextStart.settings().redact(reason)
+                        + (reason.endsWith(".") ? "" : "."),
                 "Correct it in " + location));
     }
 }

@@ -4,32 +4,32 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.discovery.ConfigFile;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.discovery.EtcdCommand;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.discovery.PeerUrlChange;
+import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.storage.PathLookup;
+import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
-import java.io.InputStream;
 import java.net.URI;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -44,11 +44,8 @@ public final class HostPreflight implements Preflight {
             .map(Path::of)
             .toList();
 
-    /** Matches the flag or the variable in a wrapper script, outside comments. */
-    private static final Pattern FORCE_NEW_CLUSTER = Pattern.compile(
-            "(?im)^[^#\\n]*(?:-force-new-cluster(?:=[\"']?(?:true|1|t))?|ETCD_FORCE_NEW_CLUSTER=[\"']?(?:true|1|t))(?![\\w=-])");
-
-    private static final int MAX_SCRIPT_BYTES = 64 << 10;
+    /** The time for all runs of etcd in one check. The guard must decide within 10 seconds. */
+    private static final Duration VALIDATION_TIMEOUT = Duration.ofSeconds(5);
 
     /** Reads the unit's current definition. */
     public interface NextStartReader {
@@ -59,6 +56,7 @@ public final class HostPreflight implements Preflight {
 
     private final List<Path> sandboxedDirectories;
     private final Time time;
+    private final ProcessLauncher launcher;
     private final EtcdValidator validator;
     private final CertificateCheck certificateCheck;
     private final DataCheck dataCheck;
@@ -80,128 +78,101 @@ public final class HostPreflight implements Preflight {
 
         this.sandboxedDirectories = sandboxedDirectories;
         this.time = time;
-        this.validator = new EtcdValidator(launcher);
-        this.certificateCheck = new CertificateCheck(agentCa);
+        this.launcher = launcher;
+        this.validator = new EtcdValidator(launcher, this::isHidden);
+        this.certificateCheck = new CertificateCheck(agentCa, this::isHidden);
         this.dataCheck = new DataCheck(new AtomicFile(stateDirectory.resolve("wal-directory")), this::isHidden);
     }
 
     @Override
-    public synchronized PreflightReport check(ClusterView cluster) {
+    public PreflightReport check(ClusterView cluster) {
+        // The wait for a concurrent check counts too.
+        return check(cluster, time.after(VALIDATION_TIMEOUT));
+    }
+
+    /** Each part reports its own failure as a note, so that it cannot hide the findings of the others. */
+    private synchronized PreflightReport check(ClusterView cluster, Deadline deadline) {
         List<PreflightFinding> findings = new ArrayList<>();
         Optional<PreflightReport.PeerSettings> peerSettings = Optional.empty();
         try {
             NextStart nextStart = reader.read();
             findings.addAll(checkUnit(nextStart));
-            findings.addAll(checkForceNewCluster(nextStart));
+            findings.addAll(ForceNewClusterCheck.check(nextStart));
             findings.addAll(dataCheck.check(nextStart, cluster));
-            findings.addAll(checkNotRebuilt(cluster));
             if (nextStart.isComplete()) {
                 peerSettings = peerSettings(nextStart);
                 findings.addAll(checkPeerUrls(nextStart, cluster));
                 findings.addAll(checkIgnoredSettings(nextStart));
+                findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
             }
-            findings.addAll(checkWithEtcd(nextStart, cluster));
-        } catch (UnitException | IOException e) {
-            findings.add(new PreflightFinding(
-                    Kind.CHECK_FAILED,
-                    "Cannot check etcd's next start: " + e.getMessage() + ".",
-                    "Retry. If the error persists, run: etcd-agent --check-config"));
+            findings.addAll(checkWithEtcd(nextStart, cluster, deadline));
+        } catch (UnitException e) {
+            String remedy = "Run: etcd-agent --check-config";
+            findings.add(
+                    e.kind() == UnitException.Kind.OTHER
+                            ? new PreflightFinding(
+                                    Kind.NOT_CHECKED, "Cannot check etcd's next start: " + e.getMessage() + ".", remedy)
+                            : new PreflightFinding(Kind.SETTINGS_REJECTED, e.getMessage() + ".", remedy));
         }
+        findings.addAll(checkNotRebuilt(cluster));
         return new PreflightReport(findings, peerSettings);
     }
 
     /**
-     * Returns whether the sandbox may be hiding a path. A path is not hidden if its top-level directory under the
-     * sandboxed root is visible.
+     * Returns whether the sandbox may be hiding a path or the target of a link in it. A path is not hidden if its
+     * top-level directory under the sandboxed root is visible.
      */
     private boolean isHidden(Path path) {
-        return path.startsWith(CREDENTIALS)
-                ? !Files.exists(path)
-                : sandboxedDirectories.stream()
-                        .filter(root -> path.startsWith(root) && !path.equals(root))
-                        .anyMatch(root -> !Files.exists(root.resolve(path.getName(root.getNameCount()))));
+        try {
+            return PathLookup.entries(path).stream()
+                    .map(Path::normalize)
+                    .filter(entry -> entry.startsWith(CREDENTIALS)
+                            || sandboxedDirectories.stream().anyMatch(root -> root.equals(entry.getParent())))
+                    .anyMatch(entry -> !Files.exists(entry));
+        } catch (IOException e) {
+            // A loop of links fails in the same way for etcd.
+            return false;
+        }
     }
 
     private List<PreflightFinding> checkUnit(NextStart nextStart) {
         List<PreflightFinding> findings = new ArrayList<>();
         if (nextStart.reloadNeeded()) {
             findings.add(new PreflightFinding(
-                    Kind.RELOAD_NEEDED,
+                    Kind.NOT_CHECKED,
                     "The files of " + nextStart.unit()
-                            + " have changed since systemd loaded them, so its next start cannot be checked.",
+                            + " have changed since systemd loaded them. Only the loaded version was checked.",
                     "Run: systemctl daemon-reload"));
         }
+        List<Path> environmentFiles = nextStart.sources().environmentFiles();
+        Optional<Path> configFile = EtcdSettings.of(
+                        nextStart.command(), nextStart.settings().workingDirectory())
+                .path("config-file")
+                .map(SourcedValue::value);
         // With a wrapper, the config file path may refer to a container's file system.
-        boolean errorsAreCertain = nextStart.command().isEtcd()
-                && nextStart.command().argv().stream().noneMatch(this::isHiddenFileArgument);
+        boolean errorsAreCertain = environmentFiles.stream().anyMatch(file -> Files.notExists(file) && !isHidden(file))
+                || (nextStart.command().isEtcd()
+                        && Stream.concat(environmentFiles.stream(), configFile.stream())
+                                .noneMatch(this::isHidden));
+        String remedy = "Correct the file or the setting that refers to it: systemctl cat "
+                + ShellWords.quote(nextStart.unit());
         for (ConfigProblem error : nextStart.errors()) {
             findings.add(
                     errorsAreCertain
-                            ? new PreflightFinding(
-                                    Kind.SETTINGS_REJECTED,
-                                    error.message() + ".",
-                                    "Correct the file or the setting that refers to it: systemctl cat "
-                                            + ShellWords.quote(nextStart.unit()))
+                            ? new PreflightFinding(Kind.SETTINGS_REJECTED, error.message() + ".", remedy)
                             : notChecked(error.message()));
         }
         nextStart.unreadableFiles().forEach(problem -> findings.add(notChecked(problem.message())));
-        if (!nextStart.command().isEtcd()) {
-            findings.add(notChecked(nextStart.unit() + " runs etcd through "
-                    + nextStart.command().program()));
-        }
         return findings;
     }
 
-    private boolean isHiddenFileArgument(String argument) {
-        return isHidden(Path.of(argument.replaceFirst("^-[^=]*=", "")));
-    }
-
     private static PreflightFinding notChecked(String reason) {
+        return notChecked(reason, "Review changes to the settings manually");
+    }
+
+    private static PreflightFinding notChecked(String reason, String remedy) {
         return new PreflightFinding(
-                Kind.NOT_CHECKED,
-                "Skipped the validation of etcd's settings: " + reason + ".",
-                "Review changes to the settings manually");
-    }
-
-    private static List<PreflightFinding> checkForceNewCluster(NextStart nextStart) throws IOException {
-        String effect = ", so the next start would remove all other members from the cluster.";
-        String remedy = "Remove that setting";
-        if (nextStart.settings().isEnabled("force-new-cluster")) {
-            return List.of(new PreflightFinding(
-                    Kind.FORCE_NEW_CLUSTER,
-                    nextStart.settings().get("force-new-cluster").orElseThrow().source() + " is set" + effect,
-                    remedy));
-        }
-        if (!nextStart.command().isEtcd()
-                && FORCE_NEW_CLUSTER
-                        .matcher(readWrapperText(nextStart.command()))
-                        .find()) {
-            return List.of(new PreflightFinding(
-                    Kind.FORCE_NEW_CLUSTER,
-                    nextStart.command().program() + " in " + nextStart.unit() + " sets force-new-cluster" + effect,
-                    remedy));
-        }
-        boolean runningWithFlag = nextStart
-                .runningSettings()
-                .map(settings -> settings.isEnabled("force-new-cluster"))
-                .orElse(false);
-        if (!nextStart.isComplete() && runningWithFlag) {
-            return List.of(new PreflightFinding(
-                    Kind.FORCE_NEW_CLUSTER,
-                    "etcd is running with force-new-cluster, which may still be set" + effect,
-                    remedy + ", then run etcd-agentctl stop and etcd-agentctl start"));
-        }
-        return List.of();
-    }
-
-    private static String readWrapperText(EtcdCommand command) throws IOException {
-        String text = String.join(" ", command.argv());
-        if (!command.script()) {
-            return text;
-        }
-        try (InputStream script = Files.newInputStream(Path.of(command.program()))) {
-            return text + "\n" + new String(script.readNBytes(MAX_SCRIPT_BYTES), StandardCharsets.ISO_8859_1);
-        }
+                Kind.NOT_CHECKED, "Skipped the validation of etcd's settings: " + reason + ".", remedy);
     }
 
     /**
@@ -229,7 +200,7 @@ public final class HostPreflight implements Preflight {
         }
         PeerUrlChange change =
                 PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
-        if (change != null) {
+        if (change != null && !change.isPossibleAlias()) {
             return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), PeerUrlChange.NEXT_STEPS));
         }
         List<URI> listedUrls = member.get().peerUrls();
@@ -307,45 +278,43 @@ public final class HostPreflight implements Preflight {
         return findings;
     }
 
-    private List<PreflightFinding> checkWithEtcd(NextStart nextStart, ClusterView cluster) throws IOException {
-        if (!nextStart.command().isEtcd()) {
-            return List.of();
-        }
+    private List<PreflightFinding> checkWithEtcd(NextStart nextStart, ClusterView cluster, Deadline deadline) {
         Path program = nextStart.program();
         if (isHidden(program)) {
             return List.of(notChecked("the agent's sandbox hides " + program));
         }
-        if (!Files.isExecutable(program)) {
+        // systemd may run a wrapper as root.
+        if (nextStart.command().isEtcd() ? !Files.isExecutable(program) : Files.notExists(program)) {
             return List.of(new PreflightFinding(
                     Kind.SETTINGS_REJECTED,
                     "The program " + program + " does not exist or is not executable.",
-                    "Install etcd at that path"));
+                    "Install it at that path"));
+        }
+        if (!nextStart.command().isEtcd()) {
+            return List.of(notChecked(nextStart.unit() + " runs etcd through " + program));
+        }
+        Optional<String> blocker = launcher.blocker(program);
+        if (blocker.isPresent()) {
+            return List.of(notChecked(blocker.get(), ProcessLauncher.REMEDY + ". recover and join require that"));
         }
         List<PreflightFinding> findings = new ArrayList<>();
-        validator
-                .version(nextStart, program)
-                .filter(version -> !allMembersRunMinorVersion(version, cluster))
-                .ifPresent(version -> clusterVersion(nextStart, cluster)
-                        .flatMap(clusterVersion -> checkVersion(program, version, clusterVersion))
-                        .ifPresent(findings::add));
-        if (!nextStart.isComplete()) {
-            return findings;
-        }
-        List<Path> files = CertificateCheck.files(nextStart.settings());
-        Optional<Path> hiddenFile = files.stream().filter(this::isHidden).findFirst();
-        if (hiddenFile.isPresent()) {
-            findings.add(notChecked("the agent's sandbox hides " + hiddenFile.get()));
-            return findings;
-        }
-        findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
         try {
-            findings.addAll(validator.validate(nextStart, program, files));
+            validator
+                    .version(nextStart, deadline)
+                    .filter(version -> !allMembersRunMinorVersion(version, cluster))
+                    .ifPresent(version -> clusterVersion(nextStart, cluster)
+                            .flatMap(clusterVersion -> checkVersion(program, version, clusterVersion))
+                            .ifPresent(findings::add));
+            if (nextStart.isComplete()) {
+                List<Path> files = CertificateCheck.files(nextStart.settings());
+                files.stream()
+                        .filter(this::isHidden)
+                        .findFirst()
+                        .ifPresent(file -> findings.add(notChecked("the agent's sandbox hides " + file)));
+                findings.addAll(validator.validate(nextStart, files, deadline));
+            }
         } catch (IOException e) {
-            // Invalid settings block restarts but not starts, so a failure to validate them has the same severity.
-            findings.add(new PreflightFinding(
-                    Kind.NOT_VALIDATED,
-                    "Cannot validate etcd's settings: " + e.getMessage() + ".",
-                    "Retry the command"));
+            findings.add(notChecked(nextStart.settings().redact(String.valueOf(e.getMessage()))));
         }
         return findings;
     }

@@ -23,15 +23,15 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
 
     /** The effect of a finding on the agent, most severe first. */
     public enum Severity {
-        /** The start would damage the cluster or the data. Blocks starts and restarts. */
+        /** The start would provably damage the cluster or the data. Blocks starts and restarts. */
         UNSAFE,
-        /** The check itself failed. Blocks starts and restarts. */
-        UNKNOWN,
-        /** The start would fail harmlessly. Blocks restarts only. */
+        /** etcd would provably exit at startup, without damage. Blocks restarts unless overridden. */
         FATAL,
+        /** The member is expected not to rejoin, but there is no proof. Blocks restarts unless overridden. */
+        PREDICTED,
         /** etcd would start, but not as the operator intends. */
         WARNING,
-        /** Part of the check is not possible on this host. */
+        /** Part of the check was not possible. Blocks nothing. */
         NOTE
     }
 
@@ -41,13 +41,12 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         NO_DATA(Severity.UNSAFE),
         WRONG_DATA(Severity.UNSAFE),
         START_BLOCKED(Severity.UNSAFE),
-        CHECK_FAILED(Severity.UNKNOWN),
         SETTINGS_REJECTED(Severity.FATAL),
-        NOT_VALIDATED(Severity.FATAL),
-        RELOAD_NEEDED(Severity.FATAL),
-        INVALID_CERTIFICATE(Severity.FATAL),
-        NO_DATABASE(Severity.FATAL),
-        PEER_URL_MISMATCH(Severity.FATAL),
+        POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),
+        VALIDATION_CRASHED(Severity.PREDICTED),
+        INVALID_CERTIFICATE(Severity.PREDICTED),
+        NO_DATABASE(Severity.PREDICTED),
+        PEER_URL_MISMATCH(Severity.PREDICTED),
         IGNORED_SETTINGS(Severity.WARNING),
         NOT_CHECKED(Severity.NOTE);
 
@@ -63,10 +62,14 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
     }
 
     public boolean blocksStart() {
-        return severity() == Severity.UNSAFE || severity() == Severity.UNKNOWN;
+        return severity() == Severity.UNSAFE;
+    }
+
+    boolean isProven() {
+        return blocksStart() || severity() == Severity.FATAL;
     }
 
     public boolean blocksRestart() {
-        return blocksStart() || severity() == Severity.FATAL;
+        return isProven() || severity() == Severity.PREDICTED;
     }
 }

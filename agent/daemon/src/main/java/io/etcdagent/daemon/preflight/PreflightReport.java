@@ -46,8 +46,9 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
         return findings.stream().filter(PreflightFinding::blocksStart).toList();
     }
 
+    /** Returns the findings that prove that the next start is harmful or that etcd will exit at startup. */
     public List<PreflightFinding> provenBlockers() {
-        return restartBlockers();
+        return findings.stream().filter(PreflightFinding::isProven).toList();
     }
 
     /** Returns the findings that block a restart. */

@@ -12,8 +12,8 @@ import org.jspecify.annotations.Nullable;
 final class ResultCache<V> {
 
     /** A computation that runs a program or reads files. */
-    interface Computation<V> {
-        V compute() throws IOException;
+    interface Computation<V, E extends Exception> {
+        V compute() throws E;
     }
 
     private final Predicate<V> isReusable;
@@ -29,7 +29,7 @@ final class ResultCache<V> {
         this.isReusable = isReusable;
     }
 
-    V get(Object key, Computation<V> computation) throws IOException {
+    <E extends Exception> V get(Object key, Computation<V, E> computation) throws E {
         if (entry != null && entry.getKey().equals(key)) {
             return entry.getValue();
         }

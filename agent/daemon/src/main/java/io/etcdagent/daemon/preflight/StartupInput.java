@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.preflight;
 
+import io.etcdagent.daemon.storage.PathLookup;
 import io.etcdagent.daemon.storage.Sha256;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -62,7 +63,7 @@ record StartupInput(String name, List<String> values, List<Path> files, List<Pat
         List<Path> paths = new ArrayList<>();
         for (Path file : Stream.concat(files.stream(), origins.stream()).toList()) {
             paths.add(file.toRealPath());
-            addLinks(file, paths);
+            PathLookup.entries(file).stream().filter(Files::isSymbolicLink).forEach(paths::add);
         }
         for (Path path : paths) {
             Instant changedAt =
@@ -72,15 +73,5 @@ record StartupInput(String name, List<String> values, List<Path> files, List<Pat
             }
         }
         return false;
-    }
-
-    /** Collects the symbolic links along a path. The path must exist, which rules out a cycle. */
-    private static void addLinks(Path path, List<Path> links) throws IOException {
-        for (Path prefix = path; prefix != null; prefix = prefix.getParent()) {
-            if (Files.isSymbolicLink(prefix)) {
-                links.add(prefix);
-                addLinks(prefix.resolveSibling(Files.readSymbolicLink(prefix)), links);
-            }
-        }
     }
 }

@@ -31,7 +31,7 @@ public final class DefragmentScheduler implements AutoCloseable {
 
     private static final Duration POLL_INTERVAL = Duration.ofMinutes(1);
 
-    /** Each attempt checks all gates, which includes a preflight. */
+    /** Each attempt checks all gates, which queries every member. */
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
     /** A smaller gain does not justify making a member unresponsive. */

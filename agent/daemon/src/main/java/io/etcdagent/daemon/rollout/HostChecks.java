@@ -36,11 +36,13 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -59,7 +61,11 @@ public final class HostChecks {
 
     /** A request to check whether each host is ready for an upgrade. */
     @Json
-    public record CheckRequest(String id, String targetVersion, String hook) {}
+    public record CheckRequest(
+            String id,
+            String targetVersion,
+            String hook,
+            @Nullable List<String> overrides) {}
 
     /** The findings on one host. */
     @Json
@@ -132,8 +138,13 @@ public final class HostChecks {
      *
      * @return a failed gate for each distinct finding, or a single passed gate
      */
-    List<GateView> checkAll(List<RolloutMemberView> members, EtcdVersion target, String hook, ClusterView cluster) {
-        CheckRequest request = new CheckRequest(time.randomUuid().toString(), target.toString(), hook);
+    List<GateView> checkAll(
+            List<RolloutMemberView> members,
+            EtcdVersion target,
+            String hook,
+            @Nullable List<String> overrides,
+            ClusterView cluster) {
+        CheckRequest request = new CheckRequest(time.randomUuid().toString(), target.toString(), hook, overrides);
         handledRequests.add(request.id());
         Map<String, List<GateView>> results = new HashMap<>();
         try {
@@ -198,7 +209,7 @@ public final class HostChecks {
                 .toList();
         return new GateView(
                 finding.name(),
-                true,
+                finding.hard(),
                 false,
                 names.stream().sorted().collect(Collectors.joining(", ")) + ": " + finding.evidence(),
                 finding.remedy(),
@@ -237,7 +248,8 @@ public final class HostChecks {
     private List<GateView> checkLocalHost(CheckRequest request) {
         List<GateView> gates = new ArrayList<>();
         gates.add(RolloutPlanner.checkHookRunnable(hooks, request.hook()));
-        gates.add(PreflightGate.checkRestart(localEtcd.runPreflight()));
+        gates.add(PreflightGate.checkRestart(
+                localEtcd.runPreflight(), GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()))));
         gates.addAll(upgradeCheck.check(
                 EtcdVersion.parse(request.targetVersion()).orElseThrow(), observer.observeCluster()));
         return Gate.failed(gates).stream().limit(MAX_FINDINGS).toList();

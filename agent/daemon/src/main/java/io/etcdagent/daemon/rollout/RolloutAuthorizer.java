@@ -178,7 +178,7 @@ public final class RolloutAuthorizer {
         RolloutView view = rollout.view();
         UpgradeView upgrade = view.upgrade();
         Stream<String> parameters = Stream.of(
-                "rollout v1",
+                "rollout v1" + (view.overrides() == null ? "" : " overriding " + String.join(",", view.overrides())),
                 rollout.clusterId(),
                 view.id(),
                 Long.toString(serial),

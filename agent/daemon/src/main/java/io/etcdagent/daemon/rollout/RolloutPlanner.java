@@ -187,6 +187,7 @@ public final class RolloutPlanner {
                 .failureBudget(request.failureBudget())
                 .upgrade(upgrade)
                 .window(request.window())
+                .overrides(request.overrides())
                 .notes(notes)
                 .members(members)
                 .build();
@@ -323,7 +324,9 @@ public final class RolloutPlanner {
 
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
-        List<GateView> gates = new ArrayList<>(stopGates.dryRun());
+        List<String> overrides = plan.view().overrides();
+        List<GateView> gates = new ArrayList<>(stopGates.dryRun(
+                OperationRequest.of(plan.view().kind().operation()).withOverrides(overrides)));
         GateView membersHealthy = checkMembersHealthy(cluster);
         boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);
         boolean othersUnhealthy = Gate.failed(gates).stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY));
@@ -346,7 +349,7 @@ public final class RolloutPlanner {
             gates.add(UpgradePath.check(target, cluster));
             gates.addAll(
                     clusterKey.passed()
-                            ? hostChecks.checkAll(members, target, hook, cluster)
+                            ? hostChecks.checkAll(members, target, hook, overrides, cluster)
                             : List.of(GateView.fail(
                                             GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
                                     .withCause(GateId.CLUSTER_KEY)));

@@ -46,6 +46,7 @@ final class RolloutValidator {
         require(
                 "settleMillis",
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
+        require("overrides", FieldRules.isRolloutOverrides(view.overrides()));
         require("failureBudget", FieldRules.isFailureBudget(view.failureBudget()));
         UpgradeView upgrade = view.upgrade();
         // An upgrade must have a hook, because only rollouts with a hook are authenticated.

@@ -313,6 +313,7 @@ final class RolloutWorker {
                 .withReason(rollout.view().reason())
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
                 .withHook(rollout.view().hook())
+                .withOverrides(rollout.view().overrides())
                 .withIfRequired(rollout.view().ifRequired());
         String requestedBy = rollout.unverifiedRequester();
         try {

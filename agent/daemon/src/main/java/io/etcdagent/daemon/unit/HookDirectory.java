@@ -62,16 +62,21 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
             return Optional.of(path + " is a symbolic link. Replace it with "
                     + (Files.isDirectory(path) ? "a directory" : "a regular file"));
         }
+        String remedy = allowedOwners.contains(Files.getAttribute(path, "unix:uid"))
+                ? "run 'chmod go-w " + ShellWords.quote(path) + "'"
+                : "replace it with a root-owned copy";
+        return findOtherWriter(path, allowedOwners).map(reason -> reason + ". Review its contents, then " + remedy);
+    }
+
+    /** Returns why a user other than the allowed owners can modify a file or directory, or empty if none can. */
+    static Optional<String> findOtherWriter(Path path, Set<Integer> allowedOwners) throws IOException {
         Object owner = Files.getAttribute(path, "unix:uid");
         if (!allowedOwners.contains(owner)) {
-            return Optional.of(path + " is owned by UID " + owner
-                    + " instead of root. Review its contents, then run 'chown root " + ShellWords.quote(path) + "'");
+            return Optional.of(path + " is owned by UID " + owner + " instead of root");
         }
-        if ((mode(path) & GROUP_OR_WORLD_WRITABLE) != 0) {
-            return Optional.of(path + " is group- or world-writable. Review its contents, then run 'chmod go-w "
-                    + ShellWords.quote(path) + "'");
-        }
-        return Optional.empty();
+        return (mode(path) & GROUP_OR_WORLD_WRITABLE) == 0
+                ? Optional.empty()
+                : Optional.of(path + " is group- or world-writable");
     }
 
     private static int mode(Path path) throws IOException {

@@ -196,6 +196,7 @@ public final class Samples {
                 0,
                 null,
                 null,
+                null,
                 state == RolloutState.PAUSED ? new RolloutPause("uid=0 (root) pid=1", "incident", TIME) : null,
                 List.of(),
                 List.of(),

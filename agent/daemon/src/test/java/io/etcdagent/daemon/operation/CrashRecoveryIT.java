@@ -205,14 +205,14 @@ class CrashRecoveryIT {
     }
 
     @Test
-    void reconcile_preflightCannotRun_delaysStart() throws Exception {
+    void reconcile_noProofOfHarm_startsEtcd() throws Exception {
         simulateCrash(OperationKind.RESTART, Phase.STOP);
         unit.stopAndRefuseStarts();
-        unit.setPreflight(PreflightFinding.Kind.CHECK_FAILED);
-        assertInstanceOf(PendingWork.Cleanup.class, reconcile(newCrashRecovery()));
-        assertEquals(0, unit.startCount() + unit.disarmCount());
+        unit.setPreflight(
+                PreflightFinding.Kind.NOT_CHECKED,
+                PreflightFinding.Kind.INVALID_CERTIFICATE,
+                PreflightFinding.Kind.SETTINGS_REJECTED);
 
-        unit.setPreflight(PreflightFinding.Kind.SETTINGS_REJECTED);
         reconcile(newCrashRecovery());
         assertEquals(1, unit.startCount());
     }

@@ -182,7 +182,7 @@ final class RestartIT {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"FORCE_NEW_CLUSTER", "CHECK_FAILED", "SETTINGS_REJECTED"})
+    @EnumSource(names = {"FORCE_NEW_CLUSTER", "INVALID_CERTIFICATE", "SETTINGS_REJECTED"})
     void restart_preflightFailsAfterAdmission_isRefused(PreflightFinding.Kind kind) throws Exception {
         callActions.put("write check", () -> unit.setPreflight(kind));
 

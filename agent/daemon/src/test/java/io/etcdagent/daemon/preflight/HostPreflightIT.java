@@ -1,13 +1,11 @@
 package io.etcdagent.daemon.preflight;
 
-import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.CHECK_FAILED;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.FORCE_NEW_CLUSTER;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.IGNORED_SETTINGS;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.INVALID_CERTIFICATE;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.NOT_CHECKED;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.NO_DATA;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.PEER_URL_MISMATCH;
-import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.RELOAD_NEEDED;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.SETTINGS_REJECTED;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.VERSION_SKEW;
 import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.WRONG_DATA;
@@ -30,9 +28,11 @@ import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.testing.TrustingLauncher;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.Await;
@@ -47,7 +47,9 @@ import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -60,6 +62,7 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -84,6 +87,7 @@ final class HostPreflightIT {
     private String unitProperties = "";
     private String otherUnitProperties = "";
     private List<Path> sandboxedDirectories = List.of();
+    private ProcessLauncher launcher = new TrustingLauncher();
     private @Nullable HostPreflight preflight;
 
     @BeforeAll
@@ -149,7 +153,7 @@ final class HostPreflightIT {
                     directory,
                     Optional.empty(),
                     sandboxedDirectories,
-                    new ProcessLauncher(),
+                    launcher,
                     new SystemTime());
         }
         return preflight.check(clusterView);
@@ -311,16 +315,209 @@ final class HostPreflightIT {
         assertFindings(IGNORED_SETTINGS);
     }
 
+    /** The strongest effect of a report. */
+    private enum Effect {
+        NONE,
+        PREDICTED,
+        PROVEN,
+        UNSAFE
+    }
+
+    private void assertEffect(Effect expected) throws IOException {
+        PreflightReport report = check(view);
+        assertEquals(
+                List.of(expected != Effect.NONE, expected.compareTo(Effect.PROVEN) >= 0, expected == Effect.UNSAFE),
+                Stream.of(report.restartBlockers(), report.provenBlockers(), report.startBlockers())
+                        .map(blockers -> !blockers.isEmpty())
+                        .toList(),
+                report::toString);
+    }
+
+    /** Runs a shell script in place of each run of etcd, and returns the commands that were replaced. */
+    private List<Command> replaceEtcd(String script) {
+        List<Command> commands = new ArrayList<>();
+        launcher = new TrustingLauncher() {
+            @Override
+            public Command.Result run(Command etcd) throws IOException {
+                commands.add(etcd);
+                return new Command(List.of("sh", "-c", script), etcd.timeout()).run();
+            }
+        };
+        return commands;
+    }
+
     @Test
-    void check_unstartableUnit_fails() throws IOException {
-        unitProperties = "NeedDaemonReload=yes";
-        assertFindings(RELOAD_NEEDED);
+    void check_unitNotReloaded_isNoteUnlessItForcesNewCluster() throws IOException {
+        Path unit = Files.writeString(directory.resolve("unit"), "; --force-new-cluster\nExecStart=etcd");
+        unitProperties = "NeedDaemonReload=yes\nFragmentPath=" + unit;
+        assertFindings(NOT_CHECKED);
+
+        Files.writeString(unit, "ExecStart=etcd \\\n  --force-new-cluster");
+        assertEffect(Effect.PREDICTED);
+
         otherUnitProperties = unitProperties;
         assertFindings();
+    }
+
+    @Test
+    void check_systemdNotResponding_isNoteAndStillDetectsRebuild() throws IOException {
+        assertFindings();
+        Commands.writeScript(directory.resolve("systemctl"), "exit 1");
+        assertFindings(NOT_CHECKED);
+
+        MemberList rebuilt =
+                new MemberList(new ClusterId(1), view.members().orElseThrow().members());
+        assertFindings(
+                view.withOtherClusters(
+                        List.of(new ClusterView.OtherCluster(URI.create("http://127.0.0.1:7"), rebuilt))),
+                NOT_CHECKED,
+                WRONG_DATA);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "127.0.0.1:7, localhost:7, true",
+        "localhost:7, 127.0.0.1:7, true",
+        "e1.example:7, E1:7, true",
+        "e1:7, e10:7, false",
+        "127.0.0.1:7, 127.0.0.2:7, false",
+        "127.0.0.1:7, localhost:8, false"
+    })
+    void check_otherPeerUrl_passesIfPossibleAlias(String listed, String configured, boolean passes) throws IOException {
+        Member local =
+                new Member(new MemberId(member.id()), "e1", List.of(URI.create("http://" + listed)), List.of(), false);
+        variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://" + configured);
+
+        PreflightReport report = check(
+                clusterView(new MemberList(view.members().orElseThrow().clusterId(), List.of(local)), local.id()));
+
+        assertEquals(passes, report.restartBlockers().isEmpty(), report::toString);
+        assertEquals(List.of(), report.provenBlockers());
+    }
+
+    /** In the scripts, {@code ~} is a line break and {@code FLAG} is the flag. */
+    @ParameterizedTest
+    @CsvSource({
+        "NONE, if [ -e /recover ]; then~exec real FLAG~fi~exec real",
+        "NONE, if a; then~  if b; then c; fi~  exec real FLAG~fi~exec real",
+        "NONE, if [ $# = 1 ]; then exec real FLAG; fi~exec real",
+        "NONE, case $1 in~recover) export ETCD_FORCE_NEW_CLUSTER=true ;;~esac~exec real",
+        "NONE, [ -e /recover ] && set -- FLAG~exec real $@",
+        "NONE, grep -q recover /mode && set -- FLAG~exec real $@",
+        "NONE, recover() { real ${ARGS} FLAG; }~exec real",
+        "NONE, exec real ${RECOVER:+FLAG}",
+        "NONE, RECOVER=FLAG~if a; then exec real $RECOVER; fi~exec real",
+        "NONE, echo never use FLAG~exec real",
+        "PREDICTED, if [ $# = 1 ]; then exit; fi~exec real FLAG",
+        "PREDICTED, log() { echo $1; }~exec real FLAG",
+        "UNSAFE, # if in doubt~exec real \\~  --name a \\~  FLAG",
+        "UNSAFE, ARGS=FLAG~exec real $ARGS",
+        "UNSAFE, cd /data && exec real FLAG"
+    })
+    void check_wrapperMentionsForceNewCluster_dependsOnBranches(Effect expected, String text) throws IOException {
+        command = Commands.writeScript(
+                        directory.resolve("start"), text.replace('~', '\n').replace("FLAG", "--force-new-cluster"))
+                .toString();
+        assertEffect(expected);
+
+        command = "/bin/sh " + command;
+        assertEffect(expected);
+    }
+
+    @Test
+    void check_wrapperWithoutProgramOrEnvironmentFile_isProven() throws IOException {
+        command = "/no/such/wrapper";
+        assertEffect(Effect.PROVEN);
+
+        command = "/bin/true";
+        assertEffect(Effect.NONE);
+        unitProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
+        assertEffect(Effect.PROVEN);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"environment", "config", "program"})
+    void check_linkToHiddenFile_blocksNothing(String file) throws IOException {
+        sandboxedDirectories = List.of(Path.of("/hidden"));
+        String link = Files.createSymbolicLink(directory.resolve("etcd"), Path.of("/hidden/file"))
+                .toString();
+        switch (file) {
+            case "environment" -> unitProperties = "EnvironmentFiles=" + link + " (ignore_errors=no)";
+            case "config" -> variables.put("ETCD_CONFIG_FILE", link);
+            default -> command = link;
+        }
+
+        assertFindings(NOT_CHECKED);
+    }
+
+    @Test
+    void check_hiddenCertificate_hidesNoOtherProof() throws IOException {
+        sandboxedDirectories = List.of(Path.of("/hidden"));
+        variables.put("ETCD_LISTEN_PEER_URLS", "https://127.0.0.1:2380");
+        variables.put("ETCD_PEER_CERT_FILE", "/hidden/peer.pem");
+        variables.put("ETCD_PEER_KEY_FILE", "/hidden/peer-key.pem");
+        assertFindings(NOT_CHECKED);
+
+        command = ETCD + " --no-such-flag";
+        assertEffect(Effect.PROVEN);
+
+        command = ETCD + " --cert-file missing.pem --key-file missing.pem";
+        variables.put("ETCD_LISTEN_CLIENT_URLS", "https://127.0.0.1:2379");
+        assertEffect(Effect.PROVEN);
+    }
+
+    @Test
+    void check_certificate_isProvenOnlyIfFileIsUnusable() throws IOException {
+        TestCertificates authority = TestCertificates.create(directory.resolve("ca"));
+        Path otherCa = TestCertificates.create(directory.resolve("other")).ca();
+        variables.put("ETCD_LISTEN_CLIENT_URLS", "https://127.0.0.1:2379");
+        command = ETCD + " --cert-file peer.pem --key-file peer-key.pem --trusted-ca-file " + otherCa;
+        install(authority.issue("valid", LOOPBACK));
+        assertEffect(Effect.PREDICTED);
+        install(authority.issueExpired("expired", LOOPBACK));
+        assertEffect(Effect.PREDICTED);
+
+        Files.delete(otherCa);
+        assertEffect(Effect.PROVEN);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"exit 1", "echo starting >&2; kill -9 $$", "echo fatal error: newosproc >&2; exit 2"})
+    void check_validatorCrashes_isNotProven(String script) throws IOException {
+        replaceEtcd(script);
+
+        assertEffect(Effect.PREDICTED);
+    }
+
+    @Test
+    @Tag("long")
+    void check_validatorHangs_isNoteAfterOneTimeout() throws IOException {
+        List<Command> commands = replaceEtcd("exec sleep 600");
+
+        assertFindings(NOT_CHECKED);
+        assertEquals(1, commands.size());
+        assertTrue(commands.get(0).timeout().toMillis() <= 5000);
+    }
+
+    @Test
+    void check_replaceableBinary_isNotRunAndHidesNoOtherProof() throws IOException {
+        launcher = new ProcessLauncher();
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxrwx---"));
+        command = Files.createSymbolicLink(directory.resolve("etcd"), Path.of(ETCD)) + " --no-such-flag";
+        assertFindings(NOT_CHECKED);
+        assertTrue(PreflightReport.remedies(check(view).findings()).contains("root-owned copy"));
+
+        command += " --cert-file missing.pem --key-file missing.pem";
+        variables.put("ETCD_LISTEN_CLIENT_URLS", "https://127.0.0.1:2379");
+        assertEffect(Effect.PROVEN);
+    }
+
+    @Test
+    void check_unstartableUnit_fails() throws IOException {
         unitProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
         assertFindings(SETTINGS_REJECTED);
         unitProperties = "LoadState=masked";
-        assertFindings(CHECK_FAILED);
+        assertFindings(SETTINGS_REJECTED);
         unitProperties = "";
         command = "/no/such/etcd";
         assertFindings(SETTINGS_REJECTED);
@@ -369,7 +566,7 @@ final class HostPreflightIT {
         Commands.writeScript(directory.resolve("etcd"), "export ETCD_FORCE_NEW_CLUSTER=\"true\"\nexec real");
         assertFindings(NOT_CHECKED, FORCE_NEW_CLUSTER);
 
-        command = "/usr/bin/podman run etcd --force-new-cluster";
+        command = "/bin/true run etcd --force-new-cluster";
         assertFindings(NOT_CHECKED, FORCE_NEW_CLUSTER);
         assertFalse(Files.exists(marker));
     }
@@ -483,7 +680,7 @@ final class HostPreflightIT {
     @Test
     void check_wrapper_requiresDataAtLastKnownLocation() throws IOException {
         Path link = directory.resolve("data");
-        command = "/usr/bin/docker run etcd";
+        command = "/bin/true run etcd";
         variables.put("ETCD_DATA_DIR", link.toString());
         assertFindings(NOT_CHECKED);
 
@@ -515,8 +712,8 @@ final class HostPreflightIT {
         Path loop = directory.resolve("loop");
         variables.put("ETCD_DATA_DIR", Files.createSymbolicLink(loop, loop).toString());
 
-        assertFalse(PreflightGate.checkRestart(check(view)).passed());
-        assertTrue(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER)
+        assertFalse(PreflightGate.checkRestart(check(view), Set.of()).passed());
+        assertTrue(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of())
                 .passed());
     }
 
@@ -535,7 +732,7 @@ final class HostPreflightIT {
     void check_forceNewCluster_blocksRecovery() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
 
-        assertFalse(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER)
+        assertFalse(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of())
                 .passed());
     }
 
@@ -579,7 +776,7 @@ final class HostPreflightIT {
             assertFindings(emptyView, INVALID_CERTIFICATE);
         }
         install(new IssuedCertificate(valid.certificate(), untrusted.key()));
-        assertTrue(check(emptyView).findings().stream().anyMatch(finding -> finding.kind() == INVALID_CERTIFICATE));
+        assertFindings(emptyView, SETTINGS_REJECTED);
     }
 
     @Test

@@ -126,6 +126,7 @@ final class RolloutAuthorizerTest {
             "reason":"upgrade"    | "reason":"other"
             "settleMillis":2000   | "settleMillis":0
             "failureBudget":0     | "failureBudget":2
+            "failureBudget":0     | "failureBudget":0,"overrides":["preflight"]
             "failureBudget":0     | "failureBudget":0,"upgrade":{"targetVersion":"3.6.1","previousVersion":"3.5.1"}
             "failureBudget":0     | "failureBudget":0,"window":"02:00-03:00"
             "clusterId":"cdf8"    | "clusterId":"cdf8","window":"02:00-03:00"

@@ -233,7 +233,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/GateCheck",
-                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight()));",
+                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), overrides(request)));",
                             "")),
             new Rule(
                     "a harmful start is refused",
@@ -245,7 +245,8 @@ class SafetyRulesTest {
             new Rule(
                     "the preflight checks for force-new-cluster",
                     Simulation.HARMFUL_START,
-                    new Mutation("preflight/HostPreflight", "findings.addAll(checkForceNewCluster(nextStart));", "")),
+                    new Mutation(
+                            "preflight/HostPreflight", "findings.addAll(ForceNewClusterCheck.check(nextStart));", "")),
             new Rule(
                     "the preflight checks the version",
                     Simulation.WRONG_VERSION,

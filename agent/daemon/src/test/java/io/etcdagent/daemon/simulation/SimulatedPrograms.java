@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.unit.ProcessLauncher;
+import io.etcdagent.daemon.testing.TrustingLauncher;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.io.InputStream;
@@ -21,7 +21,7 @@ import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /** The programs that the agent runs on a simulated host: etcd, to validate settings or to join, and etcdutl. */
-final class SimulatedPrograms extends ProcessLauncher {
+final class SimulatedPrograms extends TrustingLauncher {
 
     private static final Duration MAX_RESTORE_TIME = Duration.ofSeconds(20);
     private static final Duration MAX_STOP_TIME = Duration.ofSeconds(2);

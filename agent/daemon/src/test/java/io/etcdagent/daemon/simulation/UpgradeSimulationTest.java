@@ -29,6 +29,7 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -275,6 +276,26 @@ class UpgradeSimulationTest {
             assertEquals(
                     List.of(GateId.ALL_HOSTS_CHECKED.wireName()),
                     Gate.failed(plan.gates()).stream().map(GateView::name).toList());
+        });
+    }
+
+    @Test
+    @Tag("long")
+    void predictedFailure_isOverriddenOnEveryHost() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            for (SimulatedHost host : cluster.hosts) {
+                host.changeSettings(settings -> settings.withPeerUrl(URI.create("http://" + host.name() + ":2381")));
+            }
+            assertEquals(List.of("preflight", "preflight", "preflight"), cluster.failedGates(NEW));
+            RolloutRequest upgrade = RolloutRequest.of(RolloutKind.UPGRADE)
+                    .withHook(SimulatedHooks.INSTALL)
+                    .withTargetVersion(NEW.toString())
+                    .withOverrides(List.of("preflight"));
+
+            cluster.call(api -> api.rollouts().startRollout(upgrade, Optional.empty(), OPERATOR));
+
+            cluster.await(rollout -> cluster.installationCount() > 0);
         });
     }
 

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
-import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
 import java.util.Optional;
 
@@ -14,7 +13,7 @@ public final class FakeStagingEtcd {
                 throw new UnitException("this test has no unit");
             },
             Optional.empty(),
-            new ProcessLauncher());
+            new TrustingLauncher());
 
     private FakeStagingEtcd() {}
 }

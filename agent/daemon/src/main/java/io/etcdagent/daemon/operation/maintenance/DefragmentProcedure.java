@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.maintenance;
 
 import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.LocalEtcd;
@@ -47,7 +48,8 @@ public final class DefragmentProcedure implements Procedure {
     public Set<GateId> overridableGates() {
         Set<GateId> gateIds = new TreeSet<>(Gate.overridable(StopGates.GATES));
         gateIds.add(GateId.DISK_SPACE);
-        return GateCheck.overridableWithStartGates(gateIds);
+        gateIds.addAll(StartGates.overridable());
+        return gateIds;
     }
 
     @Override

@@ -167,7 +167,8 @@ final class JoinGateCheck implements OperationGates {
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
                     services.peerCheck().checkOutbound(cluster.servingVoters(), etcdDown),
-                    PreflightGate.checkReplacement(services.preflight().check(cluster), OperationKind.JOIN));
+                    PreflightGate.checkReplacement(
+                            services.preflight().check(cluster), OperationKind.JOIN, GateCheck.overrides(request)));
         }
         long maxDbSize =
                 cluster.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);

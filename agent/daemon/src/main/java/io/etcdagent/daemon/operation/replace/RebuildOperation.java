@@ -276,7 +276,8 @@ final class RebuildOperation extends Operation {
     private List<GateView> checkGates(RebuildEvidence evidence) {
         List<GateView> gates =
                 new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), GateCheck.overrides(run.request())));
-        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD));
+        gates.add(PreflightGate.checkReplacement(
+                localEtcd.runPreflight(), OperationKind.REBUILD, GateCheck.overrides(run.request())));
         return gates;
     }
 

@@ -231,7 +231,8 @@ final class RecoverGateCheck implements OperationGates {
                         cause,
                         localEtcd.unit().manualCommands()),
                 GateCheck.overrides(request)));
-        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER));
+        gates.add(PreflightGate.checkReplacement(
+                localEtcd.runPreflight(), OperationKind.RECOVER, GateCheck.overrides(request)));
         return gates;
     }
 

@@ -32,6 +32,7 @@ import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -231,10 +232,14 @@ public final class RestoredData {
     private Optional<String> findBlocker(MvccStore.Info info) throws IOException {
         // A storage version indicates etcd 3.6 or later, in which etcdctl cannot restore snapshots.
         boolean requiresEtcdutl = info.storageVersion().isPresent();
-        Optional<Path> tool = findRestoreTool();
+        Optional<Path> tool = findRestoreTool(toolDirectories);
         if (tool.isEmpty() || (requiresEtcdutl && !tool.get().endsWith("etcdutl"))) {
             return Optional.of("The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH."
                     + " Install it, or copy it to /usr/local/bin.");
+        }
+        Optional<String> blocker = launcher.blocker(tool.get());
+        if (blocker.isPresent()) {
+            return Optional.of("Cannot run the restore tool: " + blocker.get() + ". " + ProcessLauncher.REMEDY + ".");
         }
         DataDirectory data = data();
         try {
@@ -252,7 +257,7 @@ public final class RestoredData {
     }
 
     /** Finds the restore tool. etcdutl was added in etcd 3.5 and is required as of 3.6. */
-    private Optional<Path> findRestoreTool() {
+    public static Optional<Path> findRestoreTool(List<Path> toolDirectories) {
         return Stream.of("etcdutl", "etcdctl")
                 .flatMap(name -> toolDirectories.stream().map(directory -> directory.resolve(name)))
                 .filter(Files::isExecutable)
@@ -292,7 +297,7 @@ public final class RestoredData {
     boolean canBumpRevision() throws IOException {
         List<String> argv = restoreCommand();
         argv.add("--help");
-        Command.Result help = launcher.run(new Command(argv, HELP_TIMEOUT));
+        Command.Result help = runTool(argv, HELP_TIMEOUT);
         if (!help.succeeded()) {
             throw new IOException(String.join(" ", argv) + " failed with exit status " + help.exitStatus());
         }
@@ -312,8 +317,13 @@ public final class RestoredData {
     }
 
     private List<String> restoreCommand() throws IOException {
-        Path tool = findRestoreTool().orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
-        return new ArrayList<>(List.of("env", "ETCDCTL_API=3", tool.toString(), "snapshot", "restore"));
+        Path tool = findRestoreTool(toolDirectories)
+                .orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
+        return new ArrayList<>(List.of(tool.toString(), "snapshot", "restore"));
+    }
+
+    private Command.Result runTool(List<String> argv, Duration timeout) throws IOException {
+        return launcher.run(new Command(argv, timeout, Optional.of(Map.of("ETCDCTL_API", "3")), Optional.empty()));
     }
 
     /**
@@ -344,7 +354,7 @@ public final class RestoredData {
             argv.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
         }
         Path database = MemberFiles.databaseFile(data().staging().path());
-        Command.Result result = launcher.run(new Command(argv, RESTORE_TIMEOUT));
+        Command.Result result = runTool(argv, RESTORE_TIMEOUT);
         // Moving the old data aside is irreversible, so verify that the new data exists.
         if (!result.succeeded() || !Files.exists(database)) {
             throw new IOException("Cannot restore " + file + ": "

@@ -114,6 +114,10 @@ public final class StagingEtcd {
         if (!Files.isExecutable(nextStart.program())) {
             return new JoinSupport.Unsupported(nextStart.program() + " is missing or not executable");
         }
+        Optional<String> blocker = launcher.blocker(nextStart.program());
+        if (blocker.isPresent()) {
+            return new JoinSupport.Untrusted(blocker.get());
+        }
         for (String name : PEER_FILES) {
             Optional<Path> file = nextStart.settings().path(name).map(SourcedValue::value);
             if (file.isPresent() && !Files.isReadable(file.get())) {

@@ -10,7 +10,7 @@ import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.unit.ProcessLauncher;
+import io.etcdagent.daemon.testing.TrustingLauncher;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
@@ -133,6 +133,6 @@ final class StagingEtcdIT {
         return new StagingEtcd(
                 () -> ChildProcessDiscovery.nextStart(program, environment, directory),
                 ChildProcessDiscovery.discover(program, environment, directory).member(),
-                new ProcessLauncher());
+                new TrustingLauncher());
     }
 }
