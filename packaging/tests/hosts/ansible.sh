@@ -31,6 +31,15 @@ scenario_ansible_role() {
         assert [ "$(main_pid host2 etcd-agent)" = "$pid" ] && assert play_changes 1 --limit host1
 }
 
+scenario_ansible_role_protects_root() {
+    { [ -d "$(play_directory)" ] || { assert create_admin_host && assert prepare_for_ansible host1 && assert install_example_play; }; } &&
+        assert write_all_variables && assert as_etcd ln -s /usr/local/sbin /var/lib/etcd/backups &&
+        assert on_host host1 rm -f /etc/etcd-agent/hooks.d/mark || return 1
+    assert play_changes 1 --limit host1 --diff -e @variables.yml -e '{"etcd_agent_settings": {"ETCD_AGENT_BACKUP_DIR": "/var/lib/etcd/backups"}}' &&
+        assert [ "$(on_host host1 stat --printf '%U %a,' /usr/local/sbin /etc/etcd-agent/{hooks,backup}.d/mark)" = 'root 755,root 700,root 700,' ] &&
+        assert output_lacks hook-ran && assert on_host host1 rm /var/lib/etcd/backups
+}
+
 # The hosts cannot reach a mirror, so apt must not have any sources to update.
 prepare_for_ansible() {
     : >"$(host_root "$1")/etc/apt/sources.list"

@@ -6,14 +6,6 @@
     mode: "0644"
   notify: Restart etcd-agent
 
-- name: Create the backup directory
-  ansible.builtin.file:
-    path: "{{ etcd_agent_settings.ETCD_AGENT_BACKUP_DIR }}"
-    state: directory
-    owner: "{{ etcd_agent_user }}"
-    mode: "0700"
-  when: "'ETCD_AGENT_BACKUP_DIR' in etcd_agent_settings"
-
 # The agent reloads the key, the hooks and the TLS files without a restart.
 - name: Install the cluster key
   ansible.builtin.copy:
@@ -24,22 +16,14 @@
   when: etcd_agent_cluster_key | length > 0
   diff: false
 
-- name: Install the restart hooks
+# A hook may contain a password.
+- name: Install the hooks
   ansible.builtin.copy:
-    src: "{{ item }}"
-    dest: /etc/etcd-agent/hooks.d/{{ item | basename }}
-    owner: root
-    mode: "0755"
-  loop: "{{ etcd_agent_restart_hooks }}"
-
-# A backup hook may contain a password.
-- name: Install the backup hooks
-  ansible.builtin.copy:
-    src: "{{ item }}"
-    dest: /etc/etcd-agent/backup.d/{{ item | basename }}
+    src: "{{ item.0 }}"
+    dest: /etc/etcd-agent/{{ item.1 }}/{{ item.0 | basename }}
     owner: root
     mode: "0700"
-  loop: "{{ etcd_agent_backup_hooks }}"
+  loop: "{{ etcd_agent_restart_hooks | product(['hooks.d']) | list + etcd_agent_backup_hooks | product(['backup.d']) | list }}"
   diff: false
 
 - name: Create the directory for the TLS files
@@ -60,9 +44,9 @@
   diff: false
 
 # This runs every time, because it also depends on the etcd unit, which other roles may have changed. It rewrites only
-# the files that differ. Check mode skips it.
+# the files that differ, and creates the backup directory. Check mode skips it.
 - name: Adapt the agent to the etcd unit
   ansible.builtin.command: /usr/lib/etcd-agent/etcd-agent-adapt
   register: etcd_agent_adapt
-  changed_when: etcd_agent_adapt.stdout is search('(?m)^etcd-agent-adapt. (wrote|removed) ')
+  changed_when: etcd_agent_adapt.stdout is search('(?m)^etcd-agent-adapt. (wrote|removed|created) ')
   notify: Restart etcd-agent

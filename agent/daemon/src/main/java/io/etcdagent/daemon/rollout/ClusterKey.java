@@ -101,7 +101,9 @@ public final class ClusterKey {
             throw unusableKey("A rollout with a hook or a reboot requires " + file + ", which does not exist.");
         } catch (AccessDeniedException e) {
             throw new UnusableKeyException(Notice.of("User " + agentUser() + " cannot read " + file + ".")
-                    .withNext("To grant access, run as root", "chown " + agentUser() + " " + file));
+                    .withNext(
+                            "To grant access, run as root",
+                            installCommand() + ".new <" + FILE + " && mv " + FILE + ".new " + FILE));
         } catch (IOException e) {
             throw unusableKey("Cannot read " + file + ": " + e.getMessage() + ".");
         }

@@ -12,6 +12,8 @@ import java.nio.file.attribute.PosixFilePermissions;
 /** Explains why the agent cannot read a file, and how to grant access. */
 public final class ReadAccess {
 
+    private static final int GROUP_OR_WORLD_WRITABLE = 0022;
+
     private ReadAccess() {}
 
     /**
@@ -26,16 +28,30 @@ public final class ReadAccess {
         Path absolute = file.toAbsolutePath();
         Path directory = Path.of("/");
         for (Path name : absolute) {
-            if (Files.isDirectory(directory) && !Files.isExecutable(directory)) {
+            if (!isControlledByRoot(directory) || Files.isSymbolicLink(directory.resolve(name))) {
+                // A command that root runs on this path could be redirected to any other file.
+                return "permission denied for user " + user + " (" + describeOwnership(absolute)
+                        + "). Check where the path leads before you grant access: namei -l "
+                        + ShellWords.quote(absolute);
+            }
+            if (!Files.isExecutable(directory)) {
                 return "permission denied for user " + user + " on directory " + directory + " ("
                         + describeOwnership(directory) + "). To grant access, run: setfacl -m u:" + user + ":x "
-                        + directory + " (and, if needed, setfacl -m u:" + user + ":r " + absolute + ")";
+                        + ShellWords.quote(directory);
             }
             directory = directory.resolve(name);
         }
         return "permission denied for user " + user + " (" + describeOwnership(absolute)
-                + "). To grant access, run: chgrp " + user + " " + ShellWords.quote(absolute) + " && chmod g+r "
-                + ShellWords.quote(absolute) + ", or: setfacl -m u:" + user + ":r " + ShellWords.quote(absolute);
+                + "). To grant access, run: setfacl -m u:" + user + ":r " + ShellWords.quote(absolute);
+    }
+
+    private static boolean isControlledByRoot(Path directory) {
+        try {
+            return Files.getAttribute(directory, "unix:uid").equals(0)
+                    && ((Integer) Files.getAttribute(directory, "unix:mode") & GROUP_OR_WORLD_WRITABLE) == 0;
+        } catch (IOException e) {
+            return false;
+        }
     }
 
     /** Returns whether the file is world-readable, or false if its mode cannot be read. */

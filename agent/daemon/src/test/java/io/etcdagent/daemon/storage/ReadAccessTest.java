@@ -1,11 +1,10 @@
 package io.etcdagent.daemon.storage;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFileAttributes;
-import java.nio.file.attribute.PosixFilePermissions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -15,16 +14,18 @@ class ReadAccessTest {
     private Path directory;
 
     @Test
-    void describeDenial_includesUserOwnerModeAndRemedy() throws Exception {
-        Path file = Files.createFile(directory.resolve("key.pem"));
-        Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
-        PosixFileAttributes attributes = Files.readAttributes(file, PosixFileAttributes.class);
-
+    void describeDenial_includesUserOwnerModeAndRemedy() {
         assertEquals(
-                "permission denied for user etcd (owner "
-                        + attributes.owner().getName() + ":"
-                        + attributes.group().getName() + ", mode rw-------). To grant access, run: chgrp etcd " + file
-                        + " && chmod g+r " + file + ", or: setfacl -m u:etcd:r " + file,
-                ReadAccess.describeDenial(file, "etcd"));
+                "permission denied for user etcd (owner root:root, mode rw-r--r--). To grant access, run: setfacl -m u:etcd:r /etc/passwd",
+                ReadAccess.describeDenial(Path.of("/etc/passwd"), "etcd"));
+    }
+
+    @Test
+    void describeDenial_redirectedPath_suggestsNoChange() throws Exception {
+        Path link = Files.createSymbolicLink(directory.resolve("key.pem"), Path.of("/etc/passwd"));
+
+        String message = ReadAccess.describeDenial(link, "etcd");
+
+        assertTrue(message.endsWith("access: namei -l " + link), message);
     }
 }
