@@ -224,7 +224,7 @@ case_start_workdir_missing() {
     write_unit Type=notify WorkingDirectory=/var/lib/etcd-data/ EnvironmentFile=-/etc/default/etcd ExecStart=/usr/bin/etcd \
         Restart=on-failure RestartSec=5
     boot_host
-    expect_diagnosis "names the directory and the command to create it" 'WorkingDirectory=.*install -d -o USER /var/lib/etcd-data'
+    expect_diagnosis "names the directory and the command to create it" 'WorkingDirectory=.*mkdir /var/lib/etcd-data'
 }
 
 # systemd logs "Starting" only for units that notify readiness. This unit does not, so the journal has no boundary

@@ -44,6 +44,44 @@ scenario_recover_with_mount_point() {
         assert switch_layout environment_file
 }
 
+# The mount point belongs to root and is above the data directory. Bind mounts stand in for the disks.
+scenario_volume_missing_then_replaced() {
+    local volume=/usr/local/disk pid old_id
+    select_victim && old_id=$(member_id "$victim") &&
+        assert on_host "$victim" sh -c 'mkdir "$1" /srv/old /srv/new && mount --bind /srv/old "$1"' sh "$volume" &&
+        assert move_while_stopped "$(data_directory)" "$volume/etcd" && assert switch_layout environment_file "ETCD_DATA_DIR=$volume/etcd" &&
+        assert exits_with 0 ctl "$victim" health && assert exits_with 0 on_host "$victim" etcd-agent --check-start || return 1
+    pid=$(main_pid "$victim" etcd-agent)
+
+    assert on_host "$victim" sh -c 'systemctl stop etcd && umount "$1" && ! systemctl start etcd 2>/dev/null' sh "$volume" &&
+        assert exits_with 1 ctl "$victim" diagnose && assert output_contains "mount $volume &&" && assert output_lacks 'ctl recover' &&
+        assert exits_with 1 on_host "$victim" grep /srv/old "/proc/$pid/mountinfo" &&
+        assert exits_with 3 ctl "$victim" start && assert exits_with 3 on_host "$victim" etcd-agent --check-start &&
+        assert exits_with 3 ctl "$victim" recover --yes && assert output_contains 'which is not mounted' || return 1
+
+    assert on_host "$victim" mount --bind /srv/old "$volume" && assert exits_with 1 ctl "$victim" diagnose &&
+        assert output_contains 'PROBLEM changed-since-exit' && assert output_contains 'etcd-agentctl start' &&
+        assert exits_with 0 ctl "$victim" start --settle 0 && assert [ "$(member_id "$victim")" = "$old_id" ] || return 1
+
+    assert on_host "$victim" sh -c 'systemctl stop etcd && umount "$1" && mount --bind /srv/new "$1" && install -d -m 0700 -o etcd "$1/etcd"' sh "$volume" &&
+        assert exits_with 0 ctl "$victim" recover --yes --settle 0 && assert on_host "$victim" test -d /srv/new/etcd/member &&
+        assert [ "$(main_pid "$victim" etcd-agent)" = "$pid" ] || return 1
+    assert move_while_stopped "$volume/etcd" "$(data_directory)" && assert on_host "$victim" umount "$volume" && assert switch_layout environment_file
+}
+
+scenario_root_owned_database() {
+    local directory repair
+    directory=$(data_directory)
+    select_victim && assert on_host "$victim" sh -c 'systemctl stop etcd && chown root "$1/member/snap/db" && ! systemctl start etcd 2>/dev/null' sh "$directory" &&
+        assert exits_with 1 ctl "$victim" diagnose && assert output_contains '(cd -P' || return 1
+    repair=$(grep -o '(cd -P.*' <<<"$output")
+    # etcd's user could plant either link.
+    assert on_host "$victim" sh -c 'ln -s /usr/local/sbin "$1/link" && mv "$1" "$1.real" && ln -s /usr/local/sbin "$1"' sh "$directory" &&
+        assert exits_with 1 on_host "$victim" sh -c "$repair" && assert on_host "$victim" sh -c 'rm "$1" && mv "$1.real" "$1"' sh "$directory" &&
+        assert on_host "$victim" sh -c "$repair" && assert on_host "$victim" test -O /usr/local/sbin &&
+        assert on_host "$victim" rm "$directory/link" && assert exits_with 0 ctl "$victim" start --settle 0
+}
+
 scenario_recover_refuses_container() {
     local old_state
     select_victim && assert on_host "$victim" sh -c 'mkdir /opt/image && mv /usr/bin/etcd /opt/image/' &&

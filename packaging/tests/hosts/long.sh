@@ -170,7 +170,6 @@ scenario_incompatible_version_blocks_start() {
         assert exits_with 0 ctl host3 start --settle 0 && assert remove_hook swap-binary host3 && assert on_host host3 rm -r /opt/incompatible
 }
 
-# The sandbox has the old directory bind-mounted, so the agent must restart to get write access to the new one.
 scenario_data_directory_replaced() {
     local old_pid
     expected_down=(host2)
@@ -180,7 +179,7 @@ scenario_data_directory_replaced() {
         assert on_host host2 systemctl start etcd && assert await_idle_cluster || return 1
     # The recovery must be refused because the member is alive, not because of the directory.
     assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'FAIL member-dead' && assert output_contains 'ok   data-directory' &&
-        assert agent_was_restarted host2 "$old_pid"
+        assert [ "$(main_pid host2 etcd-agent)" = "$old_pid" ]
 }
 
 # Only the agent's clock jumps, because etcd is statically linked and uses the kernel's clock, which all hosts share.

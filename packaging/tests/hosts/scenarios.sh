@@ -26,9 +26,14 @@ scenario_least_privilege() {
     user=$(on_host host1 systemctl show -P User etcd-agent)
     [ "$user" = "$(on_host host1 systemctl show -P User etcd)" ] || fail "the agent runs as $user" || return 1
     assert agent_can_write /var/lib/etcd || return 1
-    ! agent_can_write /var/lib && ! agent_can_write /etc && ! agent_can_write /usr || fail "the sandbox allows writes to system directories" || return 1
+    ! agent_can_write /etc && ! agent_can_write /usr || fail "the sandbox allows writes to system directories" || return 1
     ! on_host host1 systemctl cat etcd | grep -F etcd-agent || fail "the package extends etcd's unit" || return 1
-    [ "$user" = etcd ] || return 0
+    if [ "$user" != etcd ]; then
+        for forbidden in /run/systemd/system /var/spool /var/lib/dpkg /usr/local/bin; do
+            ! agent_can_write "$forbidden" || fail "the sandbox lets root write to $forbidden" || return 1
+        done
+        return 0
+    fi
     assert install_breakpoints host1 || return 1
     for unit in etcd-agent-rescue.timer etcd-agent-hook@breakpoint.service; do
         assert as_etcd systemctl start "$unit" && assert as_etcd systemctl stop "$unit" || return 1

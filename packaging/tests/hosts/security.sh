@@ -39,12 +39,10 @@ scenario_checks_run_as_etcd_user() {
         assert exits_with 2 as_root etcd-agent --check-config && assert output_lacks "$secret" || return 1
 
     assert as_etcd sh -c 'rm "$1" && printf "%s\n" "$2" "data-dir: /etc" >"$1"' sh "$config" 'name: "a\e[2Jb"' &&
-        assert exits_with 2 as_root etcd-agent --check-config && assert output_contains '[2Jb' && assert output_lacks $'\e' &&
-        assert exits_with 0 as_root /usr/lib/etcd-agent/etcd-agent-adapt &&
-        assert exits_with 0 as_root systemctl show -P ReadWritePaths etcd-agent && assert output_lacks -/etc || return 1
+        assert exits_with 2 as_root etcd-agent --check-config && assert output_contains '[2Jb' && assert output_lacks $'\e' || return 1
 
     assert as_root rm "$config" && remove_drop_ins host1 etcd.service &&
-        assert exits_with 0 as_root /usr/lib/etcd-agent/etcd-agent-adapt && assert exits_with 0 as_root etcd-agent --check-start || return 1
+        assert exits_with 0 as_root etcd-agent --check-start || return 1
 
     # The rescue service's check must still detect a setting that only root can read.
     write_root_file /etc/etcd-private.env 0600 ETCD_FORCE_NEW_CLUSTER=true

@@ -1349,7 +1349,7 @@ components:
          certificate-expired, certificate-authority, certificate-names, tls-rejected, member-stalled, no-quorum,
          quorum-unknown, corrupt, no-space, member-absent, member-flapping,
          clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
-         unknown-error, preflight, start-blocked, cluster-replaced, cluster-rebuilt]
+         unknown-error, preflight, start-blocked, volume-not-mounted, cluster-replaced, cluster-rebuilt]
 
     RecoveryAdvice:
       description: |

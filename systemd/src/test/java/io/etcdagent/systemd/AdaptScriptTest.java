@@ -144,54 +144,46 @@ class AdaptScriptTest {
     }
 
     @Test
-    void adapt_dataPaths_becomeReadWritePaths() throws Exception {
-        stubDataPaths("echo /var/lib/etcd; echo /srv/wal-1");
-
+    void adapt_dropInWithWritablePaths_removesThemOrWarns() throws Exception {
         adapt();
+        Files.writeString(root.resolve(AGENT_DROP_IN), read(AGENT_DROP_IN) + "ReadWritePaths=-/data/etcd\n");
+        adapt();
+        assertFalse(read(AGENT_DROP_IN).contains("ReadWritePaths"));
 
-        assertTrue(
-                read(AGENT_DROP_IN).endsWith("\nReadWritePaths=-/var/lib/etcd\nReadWritePaths=-/srv/wal-1\n"),
-                read(AGENT_DROP_IN));
+        Files.writeString(root.resolve(AGENT_DROP_IN), "[Service]\nReadWritePaths=-/data/etcd\n");
+        assertTrue(adapt().stdout().contains("remove ReadWritePaths="));
     }
 
     @Test
-    void adapt_dataPathOfAnotherUser_staysReadOnly() throws Exception {
-        unitProperties.put("User", "nobody");
-        Files.setPosixFilePermissions(root.resolve("etc"), PosixFilePermissions.fromString("rwxr-xr-x"));
-        Files.createSymbolicLink(root.resolve("link"), root.resolve("etc"));
-        stubDataPaths("echo /etc; echo /srv/wal; echo /link; echo /etc/default/..");
+    void adapt_missingBackupDirectory_createsIt() throws Exception {
+        unitProperties.put("User", System.getProperty("user.name"));
+        configure("ETCD_AGENT_BACKUP_DIR=\"/srv/my etcd/backups/\"\n");
 
-        adapt();
+        assertEquals(0, adapt().exitStatus());
 
-        assertEquals(
-                List.of("ReadWritePaths=-/srv/wal"),
-                read(AGENT_DROP_IN)
-                        .lines()
-                        .filter(line -> line.startsWith("ReadWritePaths"))
-                        .toList());
+        assertEquals("rwxr-xr-x", mode("srv/my etcd"));
+        assertEquals("rwx------", mode("srv/my etcd/backups"));
     }
 
     @ParameterizedTest
     @ValueSource(
-            strings = {
-                "exit 1",
-                "echo /var/lib/etcd; exit 1",
-                "true",
-                "echo /",
-                "echo relative",
-                "echo /a; echo; echo /b",
-                "echo '/a b'",
-                "echo /%h",
-                "printf '/a\\nUser=root\\n'"
-            })
-    void adapt_invalidDataPaths_omitsThemAndSucceeds(String script) throws Exception {
-        stubDataPaths(script);
+            strings = {"/sbin", "/link", "/link/", "/link/new", "/dangling", "/dangling/", "/missing/../sbin", "sbin"})
+    void adapt_existingOrRedirectedBackupDirectory_changesNothing(String path) throws Exception {
+        unitProperties.put("User", "nobody");
+        Path target = Files.createDirectory(root.resolve("sbin"));
+        Files.createSymbolicLink(root.resolve("link"), target);
+        Files.createSymbolicLink(root.resolve("dangling"), target.resolve("new"));
+        Map<String, Object> attributes = Files.readAttributes(target, "unix:uid,mode");
+        configure("ETCD_AGENT_BACKUP_DIR=" + path + "\n");
 
-        Command.Result result = adapt();
+        assertEquals(0, adapt().exitStatus());
 
-        assertEquals(0, result.exitStatus());
-        assertFalse(read(AGENT_DROP_IN).contains("ReadWritePaths"), read(AGENT_DROP_IN));
-        assertTrue(result.stdout().contains("the data directory of etcd.service is unknown"), result.stdout());
+        assertEquals(attributes, Files.readAttributes(target, "unix:uid,mode"));
+        assertFalse(Files.exists(target.resolve("new")));
+    }
+
+    private String mode(String path) throws IOException {
+        return PosixFilePermissions.toString(Files.getPosixFilePermissions(root.resolve(path)));
     }
 
     @Test
@@ -332,12 +324,6 @@ class AdaptScriptTest {
         Files.createDirectories(root.resolve("run/systemd/system"));
     }
 
-    private void stubDataPaths(String script) throws IOException {
-        Path agent = root.resolve("usr/lib/etcd-agent/etcd-agent");
-        Files.createDirectories(agent.getParent());
-        writeScript(agent, "[ \"$*\" = --data-paths ] || exit 9\n" + script + "\n");
-    }
-
     private static void writeScript(Path path, String script) throws IOException {
         Files.writeString(path, "#!/bin/sh\n" + script);
         Files.setPosixFilePermissions(path, PosixFilePermissions.fromString("rwxr-xr-x"));
@@ -372,12 +358,12 @@ class AdaptScriptTest {
         return Files.readString(root.resolve(file));
     }
 
-    /** Returns all files except the configuration file and the agent stub. */
+    /** Returns all files except the configuration file. */
     private List<String> generatedFiles() throws IOException {
         try (Stream<Path> paths = Files.walk(root)) {
             return paths.filter(Files::isRegularFile)
                     .map(file -> root.relativize(file).toString())
-                    .filter(file -> !file.startsWith("etc/default/") && !file.startsWith("usr/"))
+                    .filter(file -> !file.startsWith("etc/default/"))
                     .sorted()
                     .toList();
         }

@@ -22,7 +22,6 @@ import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
-import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
@@ -89,7 +88,7 @@ public final class AgentServices {
                 new HostServices(configTracker, platform, host, state, cluster, rollbacks, tls, backupHooks);
         core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);
 
-        selfRestart = createSelfRestart(supervised);
+        selfRestart = new SelfRestart(configTracker, () -> supervised && !isOperationRunning());
         cluster.health().setUnitListener(this::refreshSettings);
 
         HealthApi healthApi = new HealthApi(
@@ -185,18 +184,6 @@ public final class AgentServices {
         return pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance
                 ? AgentActivity.IDLE
                 : AgentActivity.CRASH_RECOVERY;
-    }
-
-    private SelfRestart createSelfRestart(boolean supervised) {
-        Optional<SandboxMounts> dataMounts = configTracker
-                .current()
-                .member()
-                .map(member ->
-                        SandboxMounts.capture(member.settings().dataDirectory().value()));
-        return new SelfRestart(
-                configTracker,
-                () -> dataMounts.isPresent() && dataMounts.get().wasReplaced(),
-                () -> supervised && !isOperationRunning());
     }
 
     private void refreshSettings(UnitState unit, boolean onDemand) {

@@ -34,6 +34,7 @@ import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.preflight.UpgradeCheck;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.datadir.wal.LockTable;
@@ -136,7 +137,14 @@ final class HostServices implements AgentCore.Extension {
                 platform::readProcess,
                 state.directory(),
                 time);
-        preflightMonitor = new PreflightMonitor(this::runPreflight, pendingRestart::check, cluster::latestView, time);
+        preflightMonitor = new PreflightMonitor(
+                () -> {
+                    configTracker.current().member().ifPresent(this::rememberVolumes);
+                    return runPreflight();
+                },
+                pendingRestart::check,
+                cluster::latestView,
+                time);
         diagnostics = new Diagnostics(
                 host.identity(),
                 host.unit(),
@@ -168,6 +176,7 @@ final class HostServices implements AgentCore.Extension {
                 config.backups(),
                 new BackupFiles(
                         config.backups().directory(),
+                        Volumes.ofBackups(state.directory()),
                         host.identity().host(),
                         config.backups().retention(),
                         platform.processLauncher(),
@@ -232,6 +241,23 @@ final class HostServices implements AgentCore.Extension {
         AtomicReference<DiagnosisReport> report = new AtomicReference<>();
         diagnosisMutex.run(() -> report.set(PreflightDiagnosis.merge(diagnostics.diagnose(activity), runPreflight())));
         return Objects.requireNonNull(report.get());
+    }
+
+    /**
+     * Forgets a missing volume only if the member is healthy without it, which shows that its data was moved. An etcd
+     * that has started on the bare mount point may serve too, but a fresh health check detects that as a rollback.
+     */
+    private void rememberVolumes(LocalMember member) {
+        Volumes volumes = Volumes.ofData(state.directory());
+        volumes.remember(
+                member.settings().storageDirectories(),
+                () -> isLocalMemberHealthy(cluster.latestView())
+                        && isLocalMemberHealthy(
+                                cluster.health().refreshOrUnknown().cluster()));
+    }
+
+    private static boolean isLocalMemberHealthy(ClusterView view) {
+        return view.localMember().filter(view::isHealthy).isPresent();
     }
 
     private PreflightReport runPreflight() {

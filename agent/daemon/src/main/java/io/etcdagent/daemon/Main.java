@@ -6,14 +6,12 @@ import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.config.SettingValues;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.AtomicFile;
-import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
@@ -46,7 +44,7 @@ public final class Main {
     private static final int EXIT_UNSAFE_START = 78;
 
     private static final String HELP = """
-            Usage: etcd-agent [--help | --version | --check-config | --check-start | --data-paths]
+            Usage: etcd-agent [--help | --version | --check-config | --check-start]
 
             Monitors and manages the etcd member on this host. Runs in the foreground until SIGTERM.
             Stopping the agent does not stop etcd.
@@ -56,8 +54,6 @@ public final class Main {
                                configuration, and any problems. Reads /etc/default/etcd-agent.
                                When run as root, switches to etcd's user for the checks.
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
-              --data-paths     Print the directories that must be writable for recoveries and backups.
-                               Used by etcd-agent-adapt to configure the service's sandbox.
               --version        Print the version.
 
             No configuration is needed on a typical host. The agent discovers the member's URL, certificates,
@@ -118,7 +114,6 @@ public final class Main {
             // This check reports what the agent can read, so it must not have access to additional files.
             case "--check-config" -> main.runCheck(main::checkConfig, /* exportsUnitFiles= */ false);
             case "--check-start" -> main.runCheck(main::checkStart, /* exportsUnitFiles= */ true);
-            case "--data-paths" -> main.runCheck(main::printDataPaths, /* exportsUnitFiles= */ true);
             default -> main.fail(EXIT_USAGE, "unknown option: " + arguments[0] + "; see: etcd-agent --help");
         };
     }
@@ -218,28 +213,6 @@ public final class Main {
         AgentConfig config = report.config().get();
         return platform.createPreflight(config, List.of())
                 .check(MemberCache.loadView(config.stateDirectory(), platform.time()));
-    }
-
-    private int printDataPaths(ConfigReport report) {
-        Optional<LocalMember> member = report.discoveryResult().member();
-        if (member.isEmpty()) {
-            return fail(EXIT_FAILURE, "cannot determine etcd's data directory; see: etcd-agent --check-config");
-        }
-        try {
-            String user = report.discoveryResult().unitUser().orElse("root");
-            new DataDirectory(
-                            member.get().settings().dataDirectory().value(),
-                            member.get().walDirectory())
-                    .writablePaths(user)
-                    .forEach(out::println);
-            // The state directory is always writable.
-            report.config()
-                    .filter(config -> !config.backups().directory().startsWith(config.stateDirectory()))
-                    .ifPresent(config -> out.println(config.backups().directory()));
-            return 0;
-        } catch (IOException e) {
-            return fail(EXIT_FAILURE, "cannot read etcd's data directories: " + e);
-        }
     }
 
     private ConfigReport loadConfig(SettingValues values) {

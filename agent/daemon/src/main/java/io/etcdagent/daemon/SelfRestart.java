@@ -1,7 +1,6 @@
 package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.config.ConfigTracker;
-import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.Optional;
@@ -10,7 +9,7 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides when the agent must exit so that systemd restarts it. The sandbox, the TLS context and the components that
+ * Decides when the agent must exit so that systemd restarts it. The TLS context and the components that
  * replace the member's data are set up only at startup. The agent never restarts during an operation. Thread-safe.
  */
 final class SelfRestart {
@@ -21,7 +20,6 @@ final class SelfRestart {
     private static final String TLS_CHANGED = "etcd is now configured with different TLS files.";
 
     private final ConfigTracker config;
-    private final BooleanSupplier dataDirectoryReplaced;
     private final BooleanSupplier canRestart;
     private final CountDownLatch requested = new CountDownLatch(1);
     private volatile @Nullable String reason;
@@ -29,12 +27,10 @@ final class SelfRestart {
     /**
      * Creates an instance.
      *
-     * @param dataDirectoryReplaced see {@link SandboxMounts#wasReplaced}
      * @param canRestart whether the agent runs under systemd and has no running operation
      */
-    SelfRestart(ConfigTracker config, BooleanSupplier dataDirectoryReplaced, BooleanSupplier canRestart) {
+    SelfRestart(ConfigTracker config, BooleanSupplier canRestart) {
         this.config = config;
-        this.dataDirectoryReplaced = dataDirectoryReplaced;
         this.canRestart = canRestart;
     }
 
@@ -52,9 +48,7 @@ final class SelfRestart {
      */
     Optional<String> checkBefore(OperationKind kind) {
         boolean movesData = kind.createsNewMember() || kind == OperationKind.LEAVE;
-        if (dataDirectoryReplaced.getAsBoolean()) {
-            request("etcd's data directory was replaced after the agent started.");
-        } else if (movesData && config.hasMemberChanged()) {
+        if (movesData && config.hasMemberChanged()) {
             request("etcd's settings changed after the agent started.");
         } else {
             checkConnectionSettings();

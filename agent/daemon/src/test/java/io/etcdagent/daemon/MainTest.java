@@ -122,22 +122,11 @@ class MainTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"--check-config", "--check-start", "--data-paths"})
+    @ValueSource(strings = {"--check-config", "--check-start"})
     void check_rerunAsEtcdUser_relaysStatusAndSanitizedOutput(String option) throws Exception {
         childResult = Optional.of(new Command.Result(3, "a\u001b[2J\nb\r\0c\n", "\u009bd\n"));
 
         assertEquals(new RunResult(3, List.of("a?[2J", "b??c"), List.of("?d")), run(Map.of(), option));
-    }
-
-    /** etcd-agent-adapt relies on the exit status to decide whether the output is a list of paths. */
-    @Test
-    void dataPaths_noMember_fails() throws Exception {
-        assertEquals(
-                new RunResult(
-                        1,
-                        List.of(),
-                        List.of("etcd-agent: cannot determine etcd's data directory; see: etcd-agent --check-config")),
-                run(Map.of(), "--data-paths"));
     }
 
     @Test

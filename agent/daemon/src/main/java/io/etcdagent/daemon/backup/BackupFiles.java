@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.storage.MountTable;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.CorruptionException;
@@ -28,7 +29,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.FileTime;
-import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.DateTimeException;
@@ -73,7 +73,7 @@ public class BackupFiles {
     private static final Set<PosixFilePermission> DIRECTORY_PERMISSIONS =
             Set.copyOf(PosixFilePermissions.fromString("rwx------"));
 
-    /** Makes the configured backup directory writable in the agent's sandbox. */
+    /** Creates the configured backup directory if only root can, and applies the setting. */
     private static final String ADAPT_COMMAND = "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
 
     private static final String CHOOSE_ANOTHER_DIRECTORY =
@@ -103,6 +103,7 @@ public class BackupFiles {
     public record Retention(int count, Duration age) {}
 
     private final Path directory;
+    private final Volumes volumes;
     private final Path tempFile;
     private final Retention retention;
     private final ProcessLauncher launcher;
@@ -113,8 +114,10 @@ public class BackupFiles {
      *
      * @param host the host name, which is part of the temporary file name because hosts may share the directory
      */
-    public BackupFiles(Path directory, String host, Retention retention, ProcessLauncher launcher, Time time) {
+    public BackupFiles(
+            Path directory, Volumes volumes, String host, Retention retention, ProcessLauncher launcher, Time time) {
         this.directory = directory;
+        this.volumes = volumes;
         this.tempFile = directory.resolve("unfinished-" + host);
         this.retention = retention;
         this.launcher = launcher;
@@ -162,6 +165,12 @@ public class BackupFiles {
      * never deletes backups to free space.
      */
     public Optional<String> blocker(long bytes) {
+        String missingVolume = volumes.findMissing(List.of(directory)).orElse(null);
+        if (missingVolume != null) {
+            return Optional.of(
+                    describeUnusableDirectory("its volume is not mounted. Run 'mount " + ShellWords.quote(missingVolume)
+                            + "'. " + volumes.forgetStep().text()));
+        }
         try {
             if (!ensureDirectory() || !Files.isWritable(directory)) {
                 return Optional.of(describeUnusableDirectory(diagnoseDirectory()));
@@ -171,6 +180,7 @@ public class BackupFiles {
                         "it is in the agent's private temporary directory, which systemd deletes when the agent stops."
                                 + CHOOSE_ANOTHER_DIRECTORY));
             }
+            volumes.remember(List.of(directory), () -> false);
             FileStore fileStore = Files.getFileStore(directory);
             long freeBytes = fileStore.getUsableSpace();
             return freeBytes - bytes >= fileStore.getTotalSpace() / RESERVE_DIVISOR
@@ -205,8 +215,6 @@ public class BackupFiles {
     /** Returns why the directory cannot be created or written to, followed by the remedy. */
     private String diagnoseDirectory() throws IOException {
         String user = System.getProperty("user.name", "?");
-        String createCommand = "install -d -o " + ShellWords.quote(user) + " -m 700 " + ShellWords.quote(directory)
-                + " && " + ADAPT_COMMAND;
         Path existing = directory;
         while (!Files.exists(existing, LinkOption.NOFOLLOW_LINKS)) {
             existing = Objects.requireNonNull(existing.getParent());
@@ -214,25 +222,18 @@ public class BackupFiles {
         if (!Files.isDirectory(existing)) {
             return existing + " is not a directory." + CHOOSE_ANOTHER_DIRECTORY;
         }
-        PosixFileAttributes attributes = Files.readAttributes(existing, PosixFileAttributes.class);
         boolean isAncestor = !existing.equals(directory);
         // systemd hides a directory, such as /home, by mounting one without permissions over it.
-        if (attributes.permissions().isEmpty() || (isAncestor && !Files.isExecutable(existing))) {
+        if (Files.getPosixFilePermissions(existing).isEmpty() || (isAncestor && !Files.isExecutable(existing))) {
             return "user " + user + " cannot access " + existing + " from the agent's sandbox."
                     + CHOOSE_ANOTHER_DIRECTORY;
         }
         if (isAncestor) {
-            return "it does not exist, and the agent cannot create it. To create it, run: " + createCommand;
+            return "it does not exist, and the agent cannot create it. To create it, run: " + ADAPT_COMMAND;
         }
-        if (attributes.owner().getName().equals(user)
-                && attributes.permissions().containsAll(DIRECTORY_PERMISSIONS)) {
-            return "it is read-only in the agent's sandbox. Make sure that its file system is mounted read-write, then run: "
-                    + ADAPT_COMMAND;
-        }
-        // The command changes the owner, which would break other users of a shared directory such as /var/backups.
         return "user " + user
-                + " cannot write to it. If other programs use it, set ETCD_AGENT_BACKUP_DIR to a subdirectory."
-                + " Otherwise, run: " + createCommand;
+                + " cannot write to it. Unless it is read-only (see DISKS in etcd-agent(8)), set ETCD_AGENT_BACKUP_DIR to a new subdirectory, then run: "
+                + ADAPT_COMMAND;
     }
 
     /** Deletes the temporary files of a failed or interrupted backup. */

@@ -490,8 +490,9 @@ record Evidence(
             case 200 ->
                 "WorkingDirectory= does not exist or is not accessible to the unit's user."
                         + localConfig
-                                .map(config -> " To create it for that user: install -d -o USER "
-                                        + ShellWords.quote(config.settings().workingDirectory()))
+                                .map(config ->
+                                        ShellWords.quote(config.settings().workingDirectory()))
+                                .map(path -> " To create it for that user: mkdir " + path + " && chown -h USER " + path)
                                 .orElse("");
             case 203 -> "The program in ExecStart= does not exist or is not executable by the unit's user.";
             case 209 -> "StandardOutput= cannot be opened.";

@@ -17,6 +17,10 @@ final class ExitEvidence {
 
     private static final Pattern CANNOT_CREATE_DATA_DIRECTORY = Pattern.compile("cannot access data directory: mkdir ");
 
+    /** The errors of an etcd that has found no WAL. */
+    private static final Pattern STARTED_WITHOUT_DATA = Pattern.compile(
+            CANNOT_CREATE_DATA_DIRECTORY + "|has already been bootstrapped|out of range \\[lastIndex\\(0\\)]");
+
     /** A process with less uptime may have exited after the unit state was read but before the log was read. */
     private static final Duration MIN_STABLE_UPTIME = Duration.ofMinutes(1);
 
@@ -61,7 +65,9 @@ final class ExitEvidence {
         // A member that serves again can still be unhealthy, for example because its cluster has lost writes.
         boolean serving =
                 evidence.localMember().filter(evidence.cluster()::isServing).isPresent();
-        return exitLine(evidence).isPresent() && !serving
+        return exitLine(evidence).isPresent()
+                        && !serving
+                        && !dataReturned(evidence).isMet()
                 ? evidence.notServing()
                 : ConditionResult.unmet("etcd has logged no fatal error.");
     }
@@ -121,9 +127,21 @@ final class ExitEvidence {
                 : Optional.empty();
     }
 
+    /** Met if etcd exited for lack of data that is there now. Mounting a volume changes no file's timestamp. */
+    static ConditionResult dataReturned(Evidence evidence) {
+        return ConditionResult.metIfPresent(exitLine(evidence)
+                .filter(line -> STARTED_WITHOUT_DATA.matcher(line.message()).find()
+                        && evidence.isUnitInactive()
+                        && DiskEvidence.noRaftHistory(evidence).isUnmet())
+                .map(line -> "etcd exited because it had no data, but the data is there now."));
+    }
+
     static ConditionResult changedSinceExit(Evidence evidence) {
-        return ConditionResult.metIfPresent(evidence.change()
-                .filter(change -> !evidence.unitStopped().isMet())
-                .map(FileChange::describe));
+        if (evidence.unitStopped().isMet()) {
+            return ConditionResult.unmet(evidence.describeUnit());
+        }
+        return evidence.change()
+                .map(change -> ConditionResult.met(change.describe()))
+                .orElseGet(() -> dataReturned(evidence));
     }
 }

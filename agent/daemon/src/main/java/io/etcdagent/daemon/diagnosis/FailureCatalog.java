@@ -264,19 +264,23 @@ final class FailureCatalog {
                     .logPatterns("create snapshot directory error")
                     .logPatterns("directory .*does(?:n't| not) have (?:the )?expected permission.*refus")
                     .provenBy(Evidence::notServing, DiskEvidence::directoryUnreadable)
-                    .unless(ExitEvidence::cannotCreateDataDirectory)
+                    .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
                     .describe("etcd does not have permission to read or write {data}.")
                     .explain(
                             "Access is denied by the file owner, the file mode, SELinux or AppArmor. This often happens after files were copied as root.")
                     .nextStep(
                             "Compare the owner with the unit's user",
                             "ls -lnR {data} | head -30; systemctl show -p User {quoted-unit}")
-                    .manualStep("Change the owner to etcd's user with chown -R.")
+                    // etcd's user may be able to replace any part of the path with a link to one of root's directories.
+                    .nextStep(new NextStep(
+                                    "If they differ, return the files to that user (refuses a path with a symbolic link)",
+                                    "(cd -P {data} && test \"$PWD\" = {data} && chown -hRP \"$(systemctl show -P User {quoted-unit})\" .)")
+                            .optional())
                     .suggestStart()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "read-only file system", "structure needs cleaning")
-                    .unless(ExitEvidence::cannotCreateDataDirectory)
+                    .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
                     .describe("The disk that holds {data} is failing.")
                     .nextStep(CHECK_DISK)
                     .nextStep("Repair or replace the disk, then run", "etcd-agentctl diagnose")

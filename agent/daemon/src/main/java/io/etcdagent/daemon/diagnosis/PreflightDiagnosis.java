@@ -26,8 +26,10 @@ public final class PreflightDiagnosis {
                 findings.stream().anyMatch(finding -> finding.recovery() != RecoveryAdvice.NOT_RECOMMENDED);
         boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
         if (!report.healthy()
-                && preflight.findings().stream().anyMatch(finding -> finding.kind() == Kind.START_BLOCKED)) {
-            // etcd's exit and its missing data are only consequences of the start inhibitor. Keep the quorum findings,
+                && preflight.findings().stream()
+                        .anyMatch(finding ->
+                                finding.kind() == Kind.START_BLOCKED || finding.kind() == Kind.VOLUME_NOT_MOUNTED)) {
+            // etcd's exit and its missing data are only consequences of that finding. Keep the quorum findings,
             // because they have a separate cause and this host may have the last backup.
             findings.removeIf(finding -> !QUORUM_FINDINGS.contains(finding.id()));
         }
@@ -71,7 +73,8 @@ public final class PreflightDiagnosis {
         }
         boolean dataFinding = DATA_FINDINGS.contains(finding.kind());
         return new FindingView(
-                DiagnosisId.PREFLIGHT.wireName(),
+                (finding.kind() == Kind.VOLUME_NOT_MOUNTED ? DiagnosisId.VOLUME_NOT_MOUNTED : DiagnosisId.PREFLIGHT)
+                        .wireName(),
                 finding.message(),
                 null,
                 List.of(),

@@ -142,6 +142,10 @@ public final class EtcdSettings {
         return path("wal-dir").orElseGet(() -> dataDirectory().map(data -> data.resolve("member/wal")));
     }
 
+    public List<Path> storageDirectories() {
+        return List.of(dataDirectory().value(), walDirectory().value());
+    }
+
     /** Returns the names of all settings that are present. */
     public Set<String> names() {
         return values.keySet();

@@ -43,8 +43,7 @@ public final class RecoverGates {
 
     public static final NextStep RUN_DIAGNOSE = new NextStep("To see how to fix this", "etcd-agentctl diagnose");
 
-    private static final String RELOAD_SETTINGS_COMMAND =
-            "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
+    private static final String RELOAD_SETTINGS_COMMAND = "systemctl restart etcd-agent";
 
     /** The gates in display order. */
     public static final List<Gate<RecoverContext>> GATES = List.of(

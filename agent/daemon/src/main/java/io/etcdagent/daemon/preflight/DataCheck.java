@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
@@ -44,6 +45,7 @@ final class DataCheck {
             "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
 
     private final AtomicFile lastWalDirectory;
+    private final Volumes volumes;
     private final Predicate<Path> isHidden;
 
     /**
@@ -53,8 +55,9 @@ final class DataCheck {
      *     locate the data while etcd is stopped
      * @param isHidden tests whether the agent's sandbox may be hiding a path
      */
-    DataCheck(AtomicFile lastWalDirectory, Predicate<Path> isHidden) {
+    DataCheck(AtomicFile lastWalDirectory, Volumes volumes, Predicate<Path> isHidden) {
         this.lastWalDirectory = lastWalDirectory;
+        this.volumes = volumes;
         this.isHidden = isHidden;
     }
 
@@ -80,6 +83,12 @@ final class DataCheck {
         }
         DataDirectory data =
                 new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.of(configuredWal));
+        // Any data below the bare mount point is outdated, or was created by an etcd that started without the volume.
+        Optional<String> missingVolume =
+                volumes.findMissing(nextStart.settings().storageDirectories());
+        if (missingVolume.isPresent()) {
+            return List.of(notMounted(missingVolume.get(), nextStart));
+        }
         Optional<String> blockReason = data.startBlockReason();
         if (blockReason.isPresent()) {
             return List.of(startBlocked(data, blockReason.get(), nextStart, cluster));
@@ -109,6 +118,21 @@ final class DataCheck {
                     replaceSteps(CHECK_PATH_REMEDY, nextStart, cluster)));
         }
         return findings;
+    }
+
+    private PreflightFinding notMounted(String mountPoint, NextStart nextStart) {
+        // A running etcd would keep using the files that the mount hides.
+        String stop = nextStart.runningSettings().isPresent()
+                ? "systemctl stop " + ShellWords.quote(nextStart.unit()) + " && "
+                : "";
+        return new PreflightFinding(
+                Kind.VOLUME_NOT_MOUNTED,
+                "etcd's data was on a volume at " + mountPoint + ", which is not mounted.",
+                List.of(
+                        new NextStep(
+                                "To mount it and check again",
+                                stop + "mount " + ShellWords.quote(mountPoint) + " && etcd-agentctl diagnose"),
+                        volumes.forgetStep()));
     }
 
     private static PreflightFinding startBlocked(

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.PathLookup;
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
@@ -81,7 +82,10 @@ public final class HostPreflight implements Preflight {
         this.launcher = launcher;
         this.validator = new EtcdValidator(launcher, this::isHidden);
         this.certificateCheck = new CertificateCheck(agentCa, this::isHidden);
-        this.dataCheck = new DataCheck(new AtomicFile(stateDirectory.resolve("wal-directory")), this::isHidden);
+        this.dataCheck = new DataCheck(
+                new AtomicFile(stateDirectory.resolve("wal-directory")),
+                Volumes.ofData(stateDirectory),
+                this::isHidden);
     }
 
     @Override

@@ -38,6 +38,7 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
     public enum Kind {
         FORCE_NEW_CLUSTER(Severity.UNSAFE),
         VERSION_SKEW(Severity.UNSAFE),
+        VOLUME_NOT_MOUNTED(Severity.UNSAFE),
         NO_DATA(Severity.UNSAFE),
         WRONG_DATA(Severity.UNSAFE),
         START_BLOCKED(Severity.UNSAFE),

@@ -126,7 +126,9 @@ public final class PreflightMonitor implements AutoCloseable {
         List<PreflightFinding> blockers = report.restartBlockers();
         // A member that serves from deleted files appears healthy, but its acknowledged writes are not durable.
         boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
-                && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
+                && blockers.stream()
+                        .anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA
+                                || finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED);
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         return new CheckView(
                 PreflightReport.CHECK_ID,

@@ -146,9 +146,8 @@ public final class DataDirectory {
         Path existing = nearestExistingPath(path);
         if (!Files.isWritable(existing)) {
             throw new IOException("user " + System.getProperty("user.name", "?") + " cannot write to " + existing
-                    + " from the agent's sandbox. Make sure that " + path
-                    + " exists and belongs to etcd's user, then run"
-                    + " '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
+                    + ". Make sure that " + path
+                    + " exists and belongs to etcd's user, and see DISKS in etcd-agent(8)");
         }
     }
 
@@ -387,33 +386,6 @@ public final class DataDirectory {
 
     private static boolean exists(Path path) {
         return Files.exists(path, LinkOption.NOFOLLOW_LINKS);
-    }
-
-    /**
-     * Returns the directories that must be writable in the agent's sandbox to replace the data. If etcd's user owns the
-     * parent of the data or WAL directory, as with Debian's /var/lib/etcd, the parent is returned, which also covers a
-     * directory that is created later. Shared parents such as /var/lib are never returned, because an agent running as
-     * root could then modify everything in them.
-     *
-     * @param etcdUser the user that etcd and the agent run as
-     */
-    public List<Path> writablePaths(String etcdUser) throws IOException {
-        List<Path> paths = new ArrayList<>();
-        for (Path path : hasSeparateWal() ? List.of(directory, wal) : List.of(directory)) {
-            Path parent = AtomicFile.requireParent(path);
-            boolean useParent = !Files.isSymbolicLink(path) && isOwnedBy(etcdUser, parent);
-            Path writable = useParent ? parent : Files.exists(path) ? path.toRealPath() : path;
-            if (paths.stream().noneMatch(writable::startsWith)) {
-                paths.add(writable);
-            }
-        }
-        return paths;
-    }
-
-    private static boolean isOwnedBy(String etcdUser, Path path) throws IOException {
-        return !etcdUser.equals("root")
-                && Files.exists(path)
-                && Files.getOwner(path).getName().equals(etcdUser);
     }
 
     /** Returns the bytes available to this user on the data directory's file system. */

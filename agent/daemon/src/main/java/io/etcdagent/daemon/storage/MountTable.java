@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.storage;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
@@ -21,7 +22,15 @@ public final class MountTable {
      *
      * @param root the directory that is mounted, relative to its own file system
      */
-    private record Mount(String root, String mountPoint) {
+    private record Mount(String device, String root, String mountPoint) {
+
+        /** Returns whether this mount shows what the other one already shows there, as the mounts of a sandbox do. */
+        boolean repeats(Mount other) {
+            String parent = other.mountPoint.equals("/") ? "" : other.mountPoint;
+            return device.equals(other.device)
+                    && mountPoint.startsWith(parent + "/")
+                    && root.equals((other.root.equals("/") ? "" : other.root) + mountPoint.substring(parent.length()));
+        }
 
         boolean contains(Path path) {
             return mountPoint.equals("/") || (path + "/").startsWith(mountPoint + "/");
@@ -39,10 +48,18 @@ public final class MountTable {
         return new MountTable(path.getFileSystem().getPath("/proc/self/mountinfo"));
     }
 
-    /**
-     * Returns whether the directory is a mount point and thus cannot be renamed. This includes the {@code
-     * ReadWritePaths=} of the agent's service.
-     */
+    /** Returns the host's mount points, with parents first. The result is the same inside and outside a sandbox. */
+    List<String> volumes() throws IOException {
+        List<Mount> mounts = read();
+        return mounts.stream()
+                .filter(mount -> mounts.stream().noneMatch(mount::repeats))
+                .map(Mount::mountPoint)
+                .distinct()
+                .sorted()
+                .toList();
+    }
+
+    /** Returns whether the directory is a mount point and thus cannot be renamed. */
     boolean isMountPoint(Path directory) throws IOException {
         return read().stream().anyMatch(mount -> mount.mountPoint().equals(directory.toString()));
     }
@@ -62,10 +79,12 @@ public final class MountTable {
     }
 
     private List<Mount> read() throws IOException {
-        return Files.readAllLines(file).stream()
+        // Unlike readAllLines, this tolerates a mount point whose name is not UTF-8.
+        return new String(Files.readAllBytes(file), StandardCharsets.UTF_8)
+                .lines()
                 .map(line -> line.split(" ", 6))
                 .filter(fields -> fields.length > 5)
-                .map(fields -> new Mount(fields[3], unescape(fields[4])))
+                .map(fields -> new Mount(fields[2], unescape(fields[3]), unescape(fields[4])))
                 .toList();
     }
 

@@ -16,11 +16,11 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.testing.StoreWriter;
-import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.lang.reflect.Proxy;
@@ -37,8 +37,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -334,18 +332,24 @@ class BackupFilesTest {
     }
 
     @Test
-    void blocker_missingParent_suggestsCommandThatCreatesDirectory() throws Exception {
-        BackupFiles missing = filesIn(parent.resolve("not there/backups"));
+    void blocker_missingParent_suggestsAdaptScript() {
+        String blocker = filesIn(parent.resolve("not there/backups")).blocker(1).orElseThrow();
 
-        String blocker = missing.blocker(1).orElseThrow();
+        assertTrue(blocker.contains("run: /usr/lib/etcd-agent/etcd-agent-adapt"), blocker);
+    }
 
-        Matcher command =
-                Pattern.compile("(install -d .*) && \\S*etcd-agent-adapt").matcher(blocker);
-        assertTrue(command.find(), blocker);
-        Command.Result result =
-                new ProcessLauncher().run(new Command(List.of("sh", "-c", command.group(1)), Duration.ofSeconds(30)));
-        assertTrue(result.succeeded(), result::stderr);
-        assertEquals(Optional.empty(), missing.blocker(1));
+    @Test
+    void blocker_volumeNotMounted_blocksOnlyThatDirectoryUntilForgotten() throws Exception {
+        Path bare = parent.resolve("bare");
+        Path record = Files.writeString(parent.resolve("backup-volumes"), bare + "\t" + parent + "\n");
+
+        String blocker = filesIn(bare).blocker(1).orElseThrow();
+
+        assertTrue(blocker.contains("mount " + parent) && blocker.endsWith("rm " + record), blocker);
+        assertFalse(Files.exists(bare));
+        assertEquals(Optional.empty(), filesIn(parent.resolve("other")).blocker(1));
+        Files.delete(record);
+        assertEquals(Optional.empty(), filesIn(bare).blocker(1));
     }
 
     /** Creating the directory would fail or have no effect, so the operator must choose another path. */
@@ -367,6 +371,7 @@ class BackupFilesTest {
     private BackupFiles filesIn(Path path) {
         return new BackupFiles(
                 path,
+                Volumes.ofBackups(parent),
                 "host1",
                 new Retention(2, HOUR.multipliedBy(3)),
                 new ProcessLauncher(),

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.time.SystemTime;
@@ -137,7 +138,7 @@ class BackupsTest {
         private final CompletableFuture<Boolean> resumed = new CompletableFuture<>();
 
         PausingFiles() {
-            super(DIRECTORY, "host1", RETENTION, new ProcessLauncher(), new SystemTime());
+            super(DIRECTORY, Volumes.ofBackups(DIRECTORY), "host1", RETENTION, new ProcessLauncher(), new SystemTime());
         }
 
         @Override

@@ -6,6 +6,7 @@ import static io.etcdagent.daemon.diagnosis.EvidenceFixture.diskWithoutData;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.unit;
 import static io.etcdagent.protocol.DiagnosisId.CA_NOT_RELOADED;
 import static io.etcdagent.protocol.DiagnosisId.CERTIFICATE_EXPIRED;
+import static io.etcdagent.protocol.DiagnosisId.CHANGED_SINCE_EXIT;
 import static io.etcdagent.protocol.DiagnosisId.CLUSTER_ID_MISMATCH;
 import static io.etcdagent.protocol.DiagnosisId.CORRUPT;
 import static io.etcdagent.protocol.DiagnosisId.CRASHED_LOADING_DATA;
@@ -196,8 +197,7 @@ final class DiagnosisTest {
         FindingView cause = cause(assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 200)));
 
         String reasons = cause.reasons().toString();
-        assertTrue(
-                reasons.matches(".*etcd.service.*WorkingDirectory=.*install -d -o USER /var/lib/etcd-data.*"), reasons);
+        assertTrue(reasons.matches(".*etcd.service.*WorkingDirectory=.*mkdir /var/lib/etcd-data.*"), reasons);
         assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 238));
     }
 
@@ -246,7 +246,7 @@ final class DiagnosisTest {
                 crashLooping(3, 2).disk(unreadWal).withLog(WIPED_LINE));
 
         DiagnosisReport diagnosis =
-                assertFindings(List.of(UNKNOWN_ERROR), crashLooping(3, 2).withLog(WIPED_LINE));
+                assertFindings(List.of(CHANGED_SINCE_EXIT), crashLooping(3, 2).withLog(WIPED_LINE));
         assertRuledOut(List.of(WIPED), "snapshot at index 100", diagnosis);
         assertFalse(diagnosis.healthy());
     }
@@ -629,7 +629,7 @@ final class DiagnosisTest {
         assertRuledOut(
                 List.of(WIPED),
                 "snapshot at index 100",
-                Diagnosis.of(crashLooping(3, 1).withLog(BOOTSTRAPPED_LINE).evidence()));
+                assertFindings(List.of(CHANGED_SINCE_EXIT), crashLooping(3, 1).withLog(BOOTSTRAPPED_LINE)));
     }
 
     @Test

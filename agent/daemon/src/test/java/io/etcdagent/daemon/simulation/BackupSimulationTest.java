@@ -14,6 +14,7 @@ import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.nio.file.Path;
@@ -51,6 +52,7 @@ class BackupSimulationTest {
         private Host(Cluster cluster, SimulatedHost host) {
             super(
                     host.disk().path("/backups"),
+                    Volumes.ofBackups(host.disk().path(SimulatedDisk.STATE_DIRECTORY)),
                     host.name(),
                     new Retention(1, INTERVAL),
                     host.programs(),

@@ -24,8 +24,6 @@ public final class CommandParser {
     private static final Pattern ASSIGNMENT = Pattern.compile("[A-Z_]+=.*");
     private static final Set<String> INFORMATIONAL_PROGRAMS =
             Set.of("journalctl", "findmnt", "df", "dmesg", "ss", "ip", "uptime", "etcd-agent", "etcd", "curl", "ls");
-    /** This program adapts the agent's sandbox, which is not simulated. */
-    private static final String ADAPT_PROGRAM = "/usr/lib/etcd-agent/etcd-agent-adapt";
 
     /**
      * One command of a command line.
@@ -74,7 +72,6 @@ public final class CommandParser {
         String program = next();
         Command command = switch (program) {
             case "etcd-agentctl" -> parseAgentCtl();
-            case ADAPT_PROGRAM -> Report.OTHER;
             case "systemctl" -> parseSystemctl();
             case "etcdctl" -> parseEtcdctl();
             default -> {

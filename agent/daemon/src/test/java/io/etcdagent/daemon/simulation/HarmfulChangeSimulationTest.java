@@ -11,6 +11,7 @@ import io.etcdagent.daemon.simulation.SimulatedHost.DataCopy;
 import io.etcdagent.daemon.simulation.SimulatedHost.DiskImage;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -86,6 +87,61 @@ class HarmfulChangeSimulationTest {
     private static void assertRestartKeepsMemberRunning(RepairFixture fixture, SimulatedHost host) throws Exception {
         fixture.scheduler.addInvariant("the member keeps running", fixture.node(host)::isReady);
         assertEquals(OperationState.REFUSED, run(fixture, host, OperationKind.RESTART));
+    }
+
+    private static List<String> diagnose(SimulatedHost host) throws Exception {
+        return host.call(api -> api.health().diagnosis()).orElseThrow().findings().stream()
+                .map(finding -> finding.id())
+                .toList();
+    }
+
+    /** A single member bootstraps a cluster with the old IDs on the bare mount point, and serves. */
+    static void missingVolumeScenario(Scheduler scheduler, int size) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, size);
+        SimulatedHost host = fixture.pick(fixture.hosts);
+        writeAndSettle(fixture);
+        fixture.clients.stop();
+        fixture.settle();
+        host.powerOff();
+        DiskImage volume = host.saveDiskImage();
+        host.disk().listDataVolume(false);
+        host.wipeData();
+        host.powerOn();
+        scheduler.sleep(Duration.ofMinutes(6), "let the agent repeat its checks");
+
+        assertEquals(List.of("volume-not-mounted"), diagnose(host));
+        assertEquals(
+                Statistics.Outcome.REFUSED,
+                shell(fixture).run(host, "etcd-agentctl recover").outcome());
+
+        host.disk().listDataVolume(true);
+        host.restoreDataImage(volume);
+        scheduler.sleep(Duration.ofMinutes(6), "let the agent repeat its checks");
+        // The single member has served without its data, which an operator must accept.
+        assertEquals(fixture.hosts.size() == 1 ? List.of("lost-writes") : List.of(), diagnose(host));
+    }
+
+    @Test
+    void boot_withoutVolume_isNotTakenForMissingData() {
+        Scheduler.runMany(RUNS, scheduler -> missingVolumeScenario(scheduler, 1));
+        Scheduler.runMany(RUNS, scheduler -> missingVolumeScenario(scheduler, 3));
+    }
+
+    static void movedDataScenario(Scheduler scheduler) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, 1, 3);
+        SimulatedHost host = fixture.pick(fixture.hosts);
+        writeAndSettle(fixture);
+        host.powerOff();
+        host.disk().listDataVolume(false);
+        host.powerOn();
+        scheduler.sleep(Duration.ofMinutes(6), "let the agent repeat its checks");
+
+        assertEquals(List.of(), diagnose(host));
+    }
+
+    @Test
+    void boot_dataMovedOffVolume_forgetsVolume() {
+        Scheduler.runMany(RUNS, HarmfulChangeSimulationTest::movedDataScenario);
     }
 
     static void wrongVersionScenario(Scheduler scheduler) throws Exception {
@@ -253,6 +309,7 @@ class HarmfulChangeSimulationTest {
                         BACKUP_INTERVAL,
                         new BackupFiles(
                                 host.disk().path(SimulatedDisk.BACKUP_DIRECTORY),
+                                Volumes.ofBackups(host.disk().path(SimulatedDisk.STATE_DIRECTORY)),
                                 host.name(),
                                 new BackupFiles.Retention(1, BACKUP_INTERVAL),
                                 host.programs(),

@@ -48,8 +48,15 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
         dataVolume = fileSystem.mount("/var/lib", "etcd");
         rootVolume.root().createDirectories(STATE_DIRECTORY);
         write("/proc/locks", Content.EMPTY);
-        write("/proc/self/mountinfo", Content.of("30 1 0:1 / " + DATA_VOLUME + " rw - ext4 /dev/vdb rw\n"));
+        listDataVolume(true);
         List.of(PROGRAM_DIRECTORY + "/etcdutl", SETTINGS_FILE, UNIT_FILE).forEach(file -> write(file, Content.EMPTY));
+    }
+
+    /** Sets whether the data volume is in the mount table. Its files are not affected. */
+    void listDataVolume(boolean listed) {
+        write(
+                "/proc/self/mountinfo",
+                Content.of(listed ? "30 1 0:1 / " + DATA_VOLUME + " rw - ext4 /dev/vdb rw\n" : ""));
     }
 
     /** Returns a path for the agent. Only simulated threads can access it. */

@@ -242,32 +242,4 @@ class DataDirectoryTest {
         data = root.resolve("missing/nested");
         assertTrue(withDefaultWal().usableSpace() > 0);
     }
-
-    @Test
-    void writablePaths_parentOwnedByEtcd_returnsParent() throws IOException {
-        String user = Files.getOwner(root).getName();
-        // Parent directories are never made writable for root.
-        String etcdUser = user.equals("root") ? "nobody" : user;
-        Path parent = AtomicFile.requireParent(data);
-        if (user.equals("root")) {
-            Files.setOwner(
-                    parent,
-                    parent.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName(etcdUser));
-        }
-        wal = data.resolveSibling("wal");
-
-        assertEquals(List.of(parent), withDefaultWal().writablePaths(etcdUser));
-        assertEquals(List.of(parent), withSeparateWal().writablePaths(etcdUser));
-    }
-
-    @Test
-    void writablePaths_parentOwnedByOtherUser_returnsDirectories() throws IOException {
-        assertEquals(List.of(data), withDefaultWal().writablePaths("root"));
-        assertEquals(List.of(data, wal), withSeparateWal().writablePaths("root"));
-        assertEquals(List.of(data), withDefaultWal().writablePaths("other-user"));
-        Path disk = root.resolve("disk");
-        Files.move(data, disk);
-        Files.createSymbolicLink(data, disk);
-        assertEquals(List.of(disk), withDefaultWal().writablePaths("root"));
-    }
 }

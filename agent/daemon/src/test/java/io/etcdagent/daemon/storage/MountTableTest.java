@@ -5,6 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -33,5 +35,20 @@ class MountTableTest {
         MountTable table = new MountTable(Files.writeString(directory.resolve("mountinfo"), MOUNTS));
 
         assertEquals(expected, table.isInPrivateTmp(path));
+    }
+
+    @Test
+    void volumes_excludesMountsOfSandbox(@TempDir Path directory) throws IOException {
+        MountTable table = new MountTable(Files.writeString(directory.resolve("mountinfo"), """
+                30 1 0:30 /@ / rw - btrfs /dev/sda1 rw
+                31 30 0:30 /@/usr /usr ro - btrfs /dev/sda1 rw
+                32 31 0:30 /@/usr/local /usr/local rw - btrfs /dev/sda1 rw
+                33 30 0:30 /@/srv/volume /var/lib/etcd rw - btrfs /dev/sda1 rw
+                34 35 8:33 / /data/wal rw - ext4 /dev/sdc1 rw
+                35 30 8:17 / /data rw - ext4 /dev/sdb1 rw
+                36 35 8:17 /my\\040etcd /data/my\\040etcd rw - ext4 /dev/sdb1 rw
+                """));
+
+        assertEquals(List.of("/", "/data", "/data/wal", "/var/lib/etcd"), table.volumes());
     }
 }
