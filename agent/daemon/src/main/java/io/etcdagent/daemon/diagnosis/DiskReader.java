@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.time.Deadline;
@@ -117,14 +118,19 @@ public final class DiskReader {
                 readMembers(databaseFile));
     }
 
-    /** Returns the paths that change when the member's data is replaced or repaired, or its owner changes. */
+    /**
+     * Returns the directories that change when the member's data is replaced or repaired, or its owner changes. Every
+     * failed start changes them too, so they prove nothing if a container runtime may start etcd without systemd.
+     */
     static List<Path> dataFiles(LocalMember member) {
-        Path directory = member.settings().dataDirectory().value();
-        return List.of(
-                directory,
-                directory.resolve("member"),
-                MemberFiles.databaseFile(directory),
-                member.settings().walDirectory().value());
+        EtcdSettings settings = member.settings();
+        Path directory = settings.dataDirectory().value();
+        return settings.hasWrapper()
+                ? List.of()
+                : List.of(
+                        directory,
+                        directory.resolve("member"),
+                        settings.walDirectory().value());
     }
 
     /** Returns the last applied index, which is 0 for a missing or new file, or empty if the file is unreadable. */

@@ -196,6 +196,10 @@ public final class EtcdSettings {
                 .orElse(false);
     }
 
+    public boolean hasWrapper() {
+        return wrapper != null;
+    }
+
     public Path workingDirectory() {
         return workingDirectory;
     }

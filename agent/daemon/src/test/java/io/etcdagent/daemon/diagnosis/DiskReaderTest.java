@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.discovery.EtcdCommand;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -46,6 +47,8 @@ import java.util.Set;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /**
  * Tests the diagnoses that rely on a stopped member's files instead of etcd's log. The WAL reader's own tests cover
@@ -526,5 +529,21 @@ final class DiskReaderTest {
             }
         }
         return 0;
+    }
+
+    /** A container runtime repeats a failed start, which touches the database and the directories. */
+    @ParameterizedTest
+    @CsvSource({"etcd, 3", "docker, 0"})
+    void dataFiles_changedByFailedStart_areOmitted(String program, int directories) {
+        EtcdCommand command = new EtcdCommand(List.of(program), "in ExecStart", Map.of(), false);
+        LocalMember member = new LocalMember(
+                EtcdSettings.of(command, Path.of("/")),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty());
+
+        assertEquals(directories, DiskReader.dataFiles(member).size());
     }
 }
