@@ -133,6 +133,18 @@ class AdaptScriptTest {
     }
 
     @Test
+    void remove_startInhibitor_isNamedAndKept() throws Exception {
+        assertEquals("", adapt("--remove").stderr());
+        Path inhibitor = Files.createDirectories(root.resolve("var/lib/etcd/default/.touch"));
+
+        Command.Result result = adapt("--remove");
+
+        assertEquals(0, result.exitStatus());
+        assertTrue(result.stderr().strip().endsWith("rm -r " + inhibitor), result.stderr());
+        assertTrue(Files.isDirectory(inhibitor));
+    }
+
+    @Test
     void adapt_unitWithGroups_copiesGroups() throws Exception {
         unitProperties.put("Group", "etcdgroup");
         unitProperties.put("SupplementaryGroups", "ssl-cert certs");
