@@ -38,7 +38,10 @@ scenario_replace_live_host() {
     assert create_spare_host bootstrapped && assert exits_with 3 ctl "$spare" join "$(client_url "$leader")" --yes &&
         assert output_contains 'systemctl stop etcd' && assert on_host "$spare" systemctl stop etcd || return 1
     assert join_cluster "$spare" "$leader" && assert on_host "$spare" sh -c 'ls /var/lib/etcd/default/member.*/snap/db >/dev/null' &&
-        assert exits_with 0 ctl "$leader" leave --yes && assert on_host "$leader" test ! -e "$(data_directory)/member" && host_destroy "$leader"
+        assert exits_with 0 ctl "$leader" leave --yes && assert on_host "$leader" test ! -e "$(data_directory)/member" &&
+        output=$(on_host "$leader" etcd-agent --check-config 2>&1 || :) && assert output_contains "$(data_directory)/.touch" &&
+        assert exits_with 0 on_host "$leader" dpkg --purge "$(package_name "$agent_runtime")" &&
+        assert output_contains "rm -r $(data_directory)/.touch" && host_destroy "$leader"
 }
 
 scenario_change_address() {
@@ -54,6 +57,18 @@ scenario_change_address() {
     assert await 60 health_mentions "$name" 'etcd-agentctl update-peer-url' && assert exits_with 0 ctl "$name" update-peer-url --yes --settle 0 &&
         assert exits_with 0 member_list && assert output_contains "$old_id, started, $name, https://$new_address:2380, https://$new_address:2379" &&
         assert await_idle_cluster && assert [ "$(main_pid "$name" etcd-agent)" = "$old_pid" ]
+}
+
+scenario_etcd_outlives_unit() {
+    local name pid
+    name=$(first_follower)
+    expected_down=("$name")
+    pid=$(main_pid "$name" etcd)
+    assert add_drop_in "$name" etcd.service '[Service]' KillMode=none &&
+        assert exits_with 1 ctl "$name" stop --reason test && assert output_contains 'did not refuse connections' &&
+        assert exits_with 0 ctl "$(leader_host)" gates || return 1
+    assert remove_drop_ins "$name" etcd.service && assert on_host "$name" kill "$pid" &&
+        assert await 30 on_host "$name" test ! -e "/proc/$pid" && assert exits_with 0 ctl "$name" start
 }
 
 client_url() { printf 'https://%s:2379\n' "$(host_address "$1")"; }

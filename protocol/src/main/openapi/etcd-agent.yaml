@@ -1271,7 +1271,7 @@ components:
       x-extensible-enum:
         [unit-state, cluster-reachable, all-members-started, others-healthy, quorum-after-stop, no-alarm,
          no-learner-joining, one-leader, caught-up, stable-quorum,
-         no-other-disruption, lock-available, same-member, peer-tls, disk-space,
+         no-other-disruption, lock-available, same-member, peer-tls, disk-space, no-snapshot,
          preflight, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
          settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable,
          not-a-member, no-client-data, can-add-learner, unique-member, peer-connectivity, no-quorum, members-lost,

@@ -27,6 +27,7 @@ public enum GateId implements WireEnum {
     SAME_MEMBER,
     PEER_TLS,
     DISK_SPACE,
+    NO_SNAPSHOT,
     PREFLIGHT,
 
     // After a start

@@ -44,6 +44,7 @@ import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.rollout.UpgradeSteps;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport;
+import java.net.URI;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
@@ -69,6 +70,7 @@ public final class AgentCore implements AutoCloseable {
     public record DataAccess(
             Function<HealthObservation, DiagnosisReport> diagnosis,
             Supplier<PendingRestart> pendingRestart,
+            Supplier<List<URI>> listenUrls,
             MemberData memberData,
             StagingEtcd stagingEtcd,
             PeerCheck peerCheck,
@@ -131,6 +133,7 @@ public final class AgentCore implements AutoCloseable {
                 host.unit(),
                 connections,
                 config::endpoint,
+                data.listenUrls(),
                 () -> host.preflight().check(cluster.latestView()),
                 data.pendingRestart(),
                 data.diagnosis(),

@@ -40,6 +40,7 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.Notice;
+import java.net.URI;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -53,6 +54,7 @@ import java.util.function.LongSupplier;
  */
 final class HostServices implements AgentCore.Extension {
 
+    private final ConfigTracker configTracker;
     private final AgentConfig config;
     private final Platform platform;
     private final LocalHost host;
@@ -83,6 +85,7 @@ final class HostServices implements AgentCore.Extension {
             RollbackDetector rollbacks,
             Optional<ClientTls> tls,
             BackupHooks backupHooks) {
+        this.configTracker = configTracker;
         this.config = configTracker.current();
         this.platform = platform;
         this.host = host;
@@ -220,6 +223,7 @@ final class HostServices implements AgentCore.Extension {
         return new AgentCore.DataAccess(
                 diagnostics::diagnose,
                 pendingRestart::check,
+                this::listenUrls,
                 new MemberData(dataDirectory(), state.directory()),
                 new StagingEtcd(
                         () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),
@@ -231,7 +235,8 @@ final class HostServices implements AgentCore.Extension {
                         platform.processLauncher()),
                 otherClusters,
                 rollbacks::highWaterMark,
-                new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes),
+                new StorageLimits(
+                        this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes, nodeMonitor::isSendingSnapshot),
                 upgradeCheck,
                 backups);
     }
@@ -270,6 +275,15 @@ final class HostServices implements AgentCore.Extension {
                 .filter(member -> member.settings().dataDirectory().certain())
                 .map(member ->
                         new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
+    }
+
+    /** Omits an address that this host no longer has, because another host may be using it. */
+    private List<URI> listenUrls() {
+        AgentConfig current = configTracker.current();
+        List<URI> urls = current.member()
+                .map(member -> member.listenUrls(current.endpoint()))
+                .orElse(List.of(current.endpoint()));
+        return urls.stream().filter(platform.network()::isLocal).toList();
     }
 
     private OptionalLong freeDiskSpace() {

@@ -1,25 +1,31 @@
 package io.etcdagent.daemon;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.testing.DatabaseFragmenter;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.OutageObserver;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.Workload;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -115,6 +121,33 @@ final class DefragmentIT {
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertTrue(agent.etcd().isPresent());
         assertNull(agent.client().lock().disruption());
+    }
+
+    @Test
+    @Tag("long")
+    void defragment_snapshotInProgress_isRefusedUntilStreamIsAborted(TestAgents agents) throws Exception {
+        TestAgent agent = agents.followers().get(0);
+        EtcdConnection etcd = connections.get(agent.endpoint());
+        // The file must exceed the flow control window, or etcd finishes without waiting for the receiver.
+        new DatabaseFragmenter(etcd).fragment();
+
+        EtcdConnection.SnapshotReceiver stalled = (bytes, remaining) -> {
+            assertEquals(List.of("no-snapshot"), assertDoesNotThrow(() -> failedGates(agent)));
+            throw new IOException("aborted");
+        };
+        assertThrows(IOException.class, () -> etcd.snapshot(stalled, TIMEOUT, TIMEOUT));
+
+        Await.until("etcd has ended the stream", TIMEOUT, () -> failedGates(agent), List::isEmpty);
+        etcd.snapshot((bytes, remaining) -> {}, TIMEOUT, TIMEOUT);
+        agent.runToSuccess(OperationKind.DEFRAGMENT);
+    }
+
+    private static List<String> failedGates(TestAgent agent) throws Exception {
+        String id = agent.submit(OperationRequest.of(OperationKind.DEFRAGMENT).withDryRun(true));
+        return agent.awaitResult(id).gates().stream()
+                .filter(gate -> !gate.passed())
+                .map(GateView::name)
+                .toList();
     }
 
     private long dbSize(TestAgent agent) throws Exception {

@@ -27,6 +27,7 @@ import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.Procedures;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.HashSet;
 import java.util.List;
@@ -140,6 +141,17 @@ class LayersTest {
                 .doNotHaveSimpleName("EtcdStarter")
                 .should()
                 .callMethod(EtcdUnit.class, "start")
+                .check(CLASSES);
+    }
+
+    /** Every stop of etcd verifies that its ports are closed. */
+    @Test
+    void unitStop_isCalledOnlyByMemberLifecycle() {
+        noClasses()
+                .that()
+                .doNotHaveSimpleName("MemberLifecycle")
+                .should()
+                .callMethod(EtcdUnit.class, "stop", Duration.class)
                 .check(CLASSES);
     }
 

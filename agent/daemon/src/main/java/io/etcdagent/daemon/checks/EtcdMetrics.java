@@ -19,6 +19,7 @@ import java.util.regex.Pattern;
  * @param leaderChanges the number of leader changes seen, including the first election
  * @param quota the database size limit, or a negative value if unlimited
  * @param compactRevision the revision of the latest compaction, which is not positive if there has been none
+ * @param sendingSnapshot whether a snapshot is being sent to a client or a peer
  */
 public record EtcdMetrics(
         long timestampNanos,
@@ -29,15 +30,19 @@ public record EtcdMetrics(
         OptionalDouble compactRevision,
         OptionalDouble slowApplies,
         OptionalDouble proposalsPending,
-        OptionalDouble proposalsFailed) {
+        OptionalDouble proposalsFailed,
+        boolean sendingSnapshot) {
+
+    private static final String SNAPSHOT_SERIES =
+            "(?:etcd_network_snapshot_send_inflights_total|grpc_server_(?:started|handled)_total(?=\\S*\"Snapshot\"))\\S*";
 
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
 
     /** Matches one line of a disk, server or storage metric in the Prometheus text format. */
-    static final Pattern SAMPLE =
-            Pattern.compile("etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
+    static final Pattern SAMPLE = Pattern.compile(SNAPSHOT_SERIES + " " + NUMBER
+            + "|etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
 
     /**
      * A latency histogram.
@@ -126,7 +131,16 @@ public record EtcdMetrics(
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 optional(samples, "etcd_server_slow_apply_total"),
                 optional(samples, "etcd_server_proposals_pending"),
-                optional(samples, "etcd_server_proposals_failed_total"));
+                optional(samples, "etcd_server_proposals_failed_total"),
+                sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
+                        || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total"));
+    }
+
+    private static double sum(Map<String, Double> samples, String name) {
+        return samples.entrySet().stream()
+                .filter(sample -> sample.getKey().startsWith(name))
+                .mapToDouble(Map.Entry::getValue)
+                .sum();
     }
 
     private static Histogram histogram(Map<String, Double> samples, String name) throws IOException {

@@ -170,6 +170,17 @@ public final class NodeMonitor implements AutoCloseable {
         }
     }
 
+    /** Asks the local or remote member at a client URL whether it is sending a snapshot. Returns empty if unknown. */
+    public Optional<Boolean> isSendingSnapshot(URI endpoint) {
+        List<URI> localUrls = sourcesSupplier.get().metricsUrls();
+        List<URI> urls = localUrls.contains(endpoint) ? localUrls : List.of(endpoint);
+        try {
+            return Optional.of(EtcdMetrics.read(http, urls, time.nanos()).sendingSnapshot());
+        } catch (IOException e) {
+            return Optional.empty();
+        }
+    }
+
     /** Returns the results of all enabled checks. */
     public List<CheckView> checks() {
         return new HealthChecks(thresholds, cluster.get(), latest(), age(), time.now()).views();

@@ -3,13 +3,18 @@ package io.etcdagent.daemon.coordination;
 import static io.etcdagent.daemon.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KeyValue;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The etcd key that records which member is down for maintenance. While it exists, no other agent stops a member. It
@@ -101,6 +106,8 @@ public final class DisruptionRecord {
         }
     }
 
+    private static final Logger log = LoggerFactory.getLogger(DisruptionRecord.class);
+
     public static final ValueFormat<Disruption> FORMAT =
             ValueFormat.strict(Disruption.class, DisruptionRecord::validate);
 
@@ -126,11 +133,49 @@ public final class DisruptionRecord {
     }
 
     /**
-     * Reads the record, if there is one.
+     * Reads the record, if there is one. A {@linkplain #isVoid void} record is deleted and never returned.
      *
      * @throws CoordinationException if the read fails or the record's format is unsupported
      */
     public Optional<StoredDisruption> read() throws CoordinationException {
+        Optional<StoredDisruption> stored = readKey();
+        if (stored.isEmpty() || !isVoid(stored.get().disruption())) {
+            return stored;
+        }
+        try {
+            if (etcd.commit(ifUnchanged(stored.get()).delete(keys.disruption()), callTimeout)
+                    .succeeded()) {
+                log.info(
+                        "Deleted the record of a former member: {}",
+                        stored.get().disruption().describe());
+            }
+        } catch (EtcdException ignored) {
+            // An alarm can block the deletion. The next read tries again.
+        }
+        // A replacement may have taken over the record and removed the member since the first read.
+        return readKey().filter(current -> !current.equals(stored.get()));
+    }
+
+    /**
+     * Returns whether the record is proven to protect no member: it was restored from a snapshot of another cluster, or
+     * its member is not listed. The record of a replacement also covers the member that is yet to be added.
+     */
+    private boolean isVoid(Disruption disruption) {
+        try {
+            MemberList list = etcd.call(callTimeout, (member, timeout) -> {
+                // After this read, the member's list is at least as new as the record.
+                member.linearizableRead(timeout);
+                return member.members(timeout);
+            });
+            boolean listed = list.find(MemberId.parse(disruption.memberId())).isPresent();
+            return !list.clusterId().hex().equals(disruption.clusterId())
+                    || (!listed && !disruption.kind().createsNewMember());
+        } catch (EtcdException e) {
+            return false;
+        }
+    }
+
+    private Optional<StoredDisruption> readKey() throws CoordinationException {
         Optional<KeyValue> entry = CoordinationException.wrap(
                 "Cannot read the disruption record " + keys.disruption(),
                 () -> etcd.get(keys.disruption(), callTimeout));
@@ -190,7 +235,8 @@ public final class DisruptionRecord {
      * revision.
      */
     public StoredDisruption reread(StoredDisruption ownedRecord) throws CoordinationException {
-        return read().filter(current -> current.token() == ownedRecord.token())
+        return readKey()
+                .filter(current -> current.token() == ownedRecord.token())
                 .orElseThrow(() -> removedException(ownedRecord));
     }
 
@@ -225,7 +271,7 @@ public final class DisruptionRecord {
     private Optional<StoredDisruption> commit(Transaction transaction, String action) throws CoordinationException {
         CoordinationException.wrap(
                 "Cannot " + action + " the disruption record", () -> etcd.commit(transaction, callTimeout));
-        return read();
+        return readKey();
     }
 
     private static CoordinationException removedException(StoredDisruption ownedRecord) {

@@ -167,6 +167,21 @@ public record LocalMember(
         return settings.path("wal-dir").map(SourcedValue::value);
     }
 
+    /**
+     * Returns the TCP addresses that etcd listens on, with the agent's endpoint if a wrapper may hide them. Advertised
+     * URLs are omitted, because a proxy accepts connections even while etcd is down.
+     */
+    public List<URI> listenUrls(URI agentEndpoint) {
+        SourcedValue<List<URI>> clientUrls = settings.urls("listen-client-urls");
+        return Stream.concat(
+                        clientUrls.certain() ? clientUrls.value().stream() : Stream.of(agentEndpoint),
+                        settings.urls("listen-peer-urls").value().stream())
+                .map(url -> EtcdSettings.isWildcard(url) || UrlHost.of(url).equals("localhost")
+                        ? URI.create(url.getScheme() + "://127.0.0.1:" + UrlHost.port(url))
+                        : url)
+                .toList();
+    }
+
     /** Returns the advertised peer URLs. */
     public List<URI> peerUrls() {
         return settings.urls("initial-advertise-peer-urls").value();

@@ -41,6 +41,16 @@ public class Network {
         PeerListener.bind(listenUrl, checkPort ? UrlHost.port(listenUrl) : 0).close();
     }
 
+    /** Returns whether the address of a URL belongs to this host. */
+    public final boolean isLocal(URI url) {
+        try {
+            checkBind(url, false);
+            return true;
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
     /**
      * Binds the addresses of the given listen URLs.
      *

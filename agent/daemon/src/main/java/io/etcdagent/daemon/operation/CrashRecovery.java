@@ -5,6 +5,7 @@ import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.PhaseRules;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Deadline;
@@ -164,7 +165,11 @@ final class CrashRecovery {
     private PendingWork runPass(@Nullable LocalNode node) throws InterruptedException {
         OperationCheckpoint latest;
         try {
-            latest = store.read().map(this::advanceIfRebooted).orElse(null);
+            latest = store.read()
+                    .map(this::advanceIfRebooted)
+                    .map(this::revertIfStillListening)
+                    .map(checkpoint -> abandonIfReplaced(checkpoint, node))
+                    .orElse(null);
         } catch (OperationStoreException e) {
             recoverWithoutCheckpoint(node);
             return new PendingWork.Cleanup(e.notice());
@@ -230,11 +235,35 @@ final class CrashRecovery {
         return recommended;
     }
 
-    /** Ends the operation of a removed member, which can never become healthy. A recovery takes over its record. */
-    private void abandon(OperationCheckpoint checkpoint) {
+    /** Checks the postcondition of a stop that was interrupted. */
+    private OperationCheckpoint revertIfStillListening(OperationCheckpoint checkpoint) {
+        boolean stopping = checkpoint.isRunning()
+                && checkpoint.phase() == Phase.STOP
+                && (checkpoint.kind() == OperationKind.RESTART || checkpoint.kind() == OperationKind.STOP);
+        if (stopping && readUnitState().filter(UnitState::isDown).isPresent() && lifecycle.mayBeListening()) {
+            store.tryWrite(checkpoint.afterIneffectiveStop());
+            return checkpoint.afterIneffectiveStop();
+        }
+        return checkpoint;
+    }
+
+    /** Ends the operation of an earlier member of this host, so that it does not apply to the current one. */
+    private OperationCheckpoint abandonIfReplaced(OperationCheckpoint checkpoint, @Nullable LocalNode node) {
+        boolean replaced = checkpoint.isRunning()
+                && !checkpoint.kind().changesMembership()
+                && node != null
+                && !node.member().hex().equals(checkpoint.memberId())
+                && lifecycle.isRemoved(MemberId.parse(checkpoint.memberId()));
+        return replaced ? abandon(checkpoint) : checkpoint;
+    }
+
+    /** Ends the operation of a removed member, which can never become healthy. Its record is void. */
+    private OperationCheckpoint abandon(OperationCheckpoint checkpoint) {
         log.warn("Operation {} has failed, because the member was removed from the cluster", checkpoint.operationId());
         timer.disarm();
-        store.tryWrite(checkpoint.withState(OperationState.FAILED));
+        OperationCheckpoint failed = checkpoint.withState(OperationState.FAILED);
+        store.tryWrite(failed);
+        return failed;
     }
 
     private static String label(@Nullable LocalNode node) {

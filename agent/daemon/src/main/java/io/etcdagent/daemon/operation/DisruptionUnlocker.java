@@ -7,7 +7,6 @@ import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -71,7 +70,7 @@ public final class DisruptionUnlocker {
                     .withNext("To see the record", "etcd-agentctl lock"));
         }
         LocalNode node = localEtcd.node().orElse(null);
-        boolean local = node != null && node.member().hex().equals(disruption.memberId());
+        boolean local = node != null && node.isOriginOf(disruption);
         String label = disruption.memberName() + " (" + disruption.memberId() + ")";
         if (local) {
             refuseIfBusy(label);
@@ -149,7 +148,7 @@ public final class DisruptionUnlocker {
             }
         }
         ClusterView cluster = observer.observeCluster();
-        Optional<Member> member = cluster.find(MemberId.parse(disruption.memberId()));
+        Optional<Member> member = localEtcd.node().map(LocalNode::member).flatMap(cluster::find);
         Optional<String> unhealthyReason = member.isEmpty()
                 ? Optional.of(label + " is not in the member list")
                 : cluster.unhealthyReason(member.get());

@@ -63,9 +63,9 @@ public final class GateCheck implements OperationGates {
         this.extraGates = extraGates;
     }
 
-    /** Returns the stop gates followed by the given gate. */
-    public OperationGates withExtraGate(ExtraGate gate) {
-        return new GateCheck(localEtcd, observer, coordination, List.of(gate));
+    /** Returns the stop gates followed by the given gates. */
+    public OperationGates withExtraGates(ExtraGate... gates) {
+        return new GateCheck(localEtcd, observer, coordination, List.of(gates));
     }
 
     /** Returns the gates that the request overrides. */

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.net.URI;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -19,6 +20,7 @@ public final class LocalEtcd {
     private final EtcdUnit unit;
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
+    private final Supplier<List<URI>> listenUrls;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Function<HealthObservation, DiagnosisReport> diagnosis;
@@ -29,6 +31,7 @@ public final class LocalEtcd {
             EtcdUnit unit,
             EtcdConnections connections,
             Supplier<URI> endpoint,
+            Supplier<List<URI>> listenUrls,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Function<HealthObservation, DiagnosisReport> diagnosis,
@@ -37,6 +40,7 @@ public final class LocalEtcd {
         this.unit = unit;
         this.connections = connections;
         this.endpoint = endpoint;
+        this.listenUrls = listenUrls;
         this.preflight = preflight;
         this.pendingRestart = pendingRestart;
         this.diagnosis = diagnosis;
@@ -55,6 +59,11 @@ public final class LocalEtcd {
     /** Returns the current client URL, which may change when etcd is restarted. */
     public URI endpoint() {
         return endpoint.get();
+    }
+
+    /** Returns the addresses of this host at which etcd accepts connections while it is running. */
+    List<URI> listenUrls() {
+        return listenUrls.get();
     }
 
     /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */

@@ -66,12 +66,13 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
     }
 
     /**
-     * Returns whether the record was written on this node for its current member or for an earlier one. The agent
+     * Returns whether the record was written on this node for its current member or by a replacement. The agent
      * forgets an earlier member's ID when it switches to another cluster and back.
      */
     public boolean isOriginOf(Disruption disruption) {
         return owns(disruption)
-                || (disruption.clusterId().equals(cluster.hex())
+                || (disruption.kind().createsNewMember()
+                        && disruption.clusterId().equals(cluster.hex())
                         && disruption.host().equals(host)
                         && disruption.memberName().equals(memberName));
     }

@@ -4,9 +4,12 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.StartGates;
+import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.GateId;
@@ -16,6 +19,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -25,6 +29,13 @@ import org.jspecify.annotations.Nullable;
 
 /** Creates the stop and start sequences of the local member, which all operations share. */
 public final class MemberLifecycle {
+    /** Matches systemd's default for TimeoutStopSec=, see systemd.service(5). */
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
+
+    /** A container can outlive its unit until the runtime kills it, by default after 10 seconds. */
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(15);
+
+    private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
@@ -71,6 +82,10 @@ public final class MemberLifecycle {
                 && configured.findIn(cluster.members().orElseThrow()) instanceof ConfiguredMember.Membership.Removed;
     }
 
+    boolean isRemoved(MemberId member) {
+        return observer.observeCluster().confirmsAbsenceOf(member);
+    }
+
     /** Returns whether a diagnosis recommends replacing the local member. May read the whole WAL. */
     boolean isRecoveryRecommended() {
         return localEtcd.diagnose(observer.observe()).findings().stream()
@@ -78,7 +93,44 @@ public final class MemberLifecycle {
     }
 
     public SafeStop newStop(OperationRun run, OperationGates gates) {
-        return new SafeStop(run, gates, lock, localEtcd, starter, observer, connections);
+        return new SafeStop(run, gates, lock, localEtcd, this, observer, connections);
+    }
+
+    /**
+     * Stops the unit, and waits until etcd's ports refuse connections. An inactive unit is no proof: it may be the
+     * wrong unit, or a container may outlive it. {@code LayersTest} enforces that there is no other way to stop etcd.
+     */
+    public void stopEtcd() throws UnitException, InterruptedException {
+        // After the stop, only the settings of the next start are known.
+        List<URI> urls = localEtcd.listenUrls();
+        localEtcd.unit().stop(STOP_TIMEOUT);
+        Optional<URI> listener = Poller.of(time, PORT_TIMEOUT)
+                .poll(time.after(CLOSE_TIMEOUT), () -> findListener(urls), Optional::isEmpty);
+        if (listener.isPresent()) {
+            throw new UnitException(
+                    UnitException.Kind.STILL_LISTENING,
+                    listener.get() + " did not refuse connections after "
+                            + localEtcd.unit().name()
+                            + " was stopped. etcd may be running outside that unit, or ETCD_AGENT_UNIT may be wrong.");
+        }
+    }
+
+    /** Returns whether etcd may be running, regardless of the state of its unit. */
+    public boolean mayBeListening() {
+        return findListener(localEtcd.listenUrls()).isPresent();
+    }
+
+    /** Returns a URL at which etcd may be listening. A firewall may hide some of the ports, but not all of them. */
+    private Optional<URI> findListener(List<URI> urls) {
+        List<PortState> states = urls.stream()
+                .map(url -> connections.probePort(url, PORT_TIMEOUT))
+                .toList();
+        if (states.contains(PortState.OPEN)) {
+            return Optional.of(urls.get(states.indexOf(PortState.OPEN)));
+        }
+        return states.contains(PortState.REFUSED)
+                ? Optional.empty()
+                : urls.stream().findFirst();
     }
 
     public MemberStart newStart(OperationRun run) {

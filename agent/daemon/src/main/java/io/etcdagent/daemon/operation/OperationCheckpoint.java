@@ -167,6 +167,11 @@ public record OperationCheckpoint(
         return previous == null ? withState(finalState) : previous;
     }
 
+    /** Returns the checkpoint if etcd has outlived its unit, whose next invocation then does not count as a restart. */
+    OperationCheckpoint afterIneffectiveStop() {
+        return withPreviousInvocationId(null).withPhase(Phase.START);
+    }
+
     Baseline baselineOrNone() {
         return Objects.requireNonNullElse(baseline, Baseline.NONE);
     }

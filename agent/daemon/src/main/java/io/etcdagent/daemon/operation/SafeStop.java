@@ -37,9 +37,6 @@ public final class SafeStop {
 
     private static final Logger log = LoggerFactory.getLogger(SafeStop.class);
 
-    /** Matches systemd's default for TimeoutStopSec=, see systemd.service(5). */
-    public static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
-
     /** The maximum time between arming the rescue timer and stopping etcd in a restart. */
     public static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
 
@@ -61,7 +58,7 @@ public final class SafeStop {
     private final OperationGates gates;
     private final RestartLock lock;
     private final LocalEtcd localEtcd;
-    private final EtcdStarter starter;
+    private final MemberLifecycle lifecycle;
     private final ClusterObserver observer;
     private final EtcdConnections connections;
 
@@ -78,14 +75,14 @@ public final class SafeStop {
             OperationGates gates,
             RestartLock lock,
             LocalEtcd localEtcd,
-            EtcdStarter starter,
+            MemberLifecycle lifecycle,
             ClusterObserver observer,
             EtcdConnections connections) {
         this.run = run;
         this.gates = gates;
         this.lock = lock;
         this.localEtcd = localEtcd;
-        this.starter = starter;
+        this.lifecycle = lifecycle;
         this.observer = observer;
         this.connections = connections;
     }
@@ -353,15 +350,17 @@ public final class SafeStop {
      * immediately re-arms the timer.
      *
      * @return the failure, or empty if etcd stopped cleanly
-     * @throws OperationAbortedException if the same invocation of etcd is still running
+     * @throws OperationAbortedException if etcd is still running
      */
-    public Optional<String> stopEtcd() throws OperationAbortedException {
+    public Optional<String> stopEtcd() throws OperationAbortedException, InterruptedException {
         Optional<String> failure = Optional.empty();
         try {
-            localEtcd.unit().stop(STOP_TIMEOUT);
+            lifecycle.stopEtcd();
         } catch (UnitException e) {
             log.warn("etcd did not stop cleanly on {}: {}", run.node().label(), e.getMessage());
-            if (revertStop()) {
+            if (e.kind() == UnitException.Kind.STILL_LISTENING) {
+                restoreUnit(e);
+            } else if (revertStop()) {
                 throw OperationAbortedException.failed("etcd could not be stopped and is still running", e);
             }
             failure = Optional.of("etcd did not stop cleanly: " + e.getMessage());
@@ -373,13 +372,29 @@ public final class SafeStop {
     }
 
     /**
+     * Starts a unit that etcd has outlived, and aborts unless etcd is down after all. The record is held until the
+     * start has succeeded or failed, because the unit may replace a leftover container.
+     */
+    private void restoreUnit(UnitException cause) throws OperationAbortedException, InterruptedException {
+        run.updateCheckpoint(OperationCheckpoint::afterIneffectiveStop);
+        run.advance(Phase.START, "starting the unit again, because etcd did not stop with it");
+        lifecycle.newStart(run).awaitHealthyOrCrashLoop(run.time().after(lifecycle.verifyTimeout()));
+        if (lifecycle.mayBeListening()) {
+            Notice notice = Notice.of(run.request().kind().displayName() + " failed: etcd did not stop with its unit.")
+                    .withDetail(cause.getMessage())
+                    .withNext("To find the process", "ss -ltnp");
+            throw OperationAbortedException.incomplete(notice, List.of());
+        }
+    }
+
+    /**
      * Starts etcd after a failed stop, which also cancels a stop job that is still queued in systemd.
      *
      * @return whether the original invocation of etcd is still running
      */
     private boolean revertStop() {
         try {
-            starter.startOrFail();
+            lifecycle.starter().startOrFail();
             UnitState state = localEtcd.unit().state();
             return state.isActive() && run.checkpoint().isPreviousInvocation(state);
         } catch (UnitException e) {

@@ -16,6 +16,8 @@ public final class UnitException extends Exception {
         MASKED,
         /** The unit exists, but systemd cannot load it, for example because of an invalid setting. */
         LOAD_FAILED,
+        /** The unit is down, but etcd's ports do not refuse connections. */
+        STILL_LISTENING,
         /** Any other failure. The state of the unit may be unknown. */
         OTHER
     }

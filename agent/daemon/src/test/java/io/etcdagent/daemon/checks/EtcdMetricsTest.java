@@ -58,8 +58,24 @@ class EtcdMetricsTest {
                         OptionalDouble.of(1234),
                         OptionalDouble.of(7),
                         OptionalDouble.empty(),
-                        OptionalDouble.empty()),
+                        OptionalDouble.empty(),
+                        false),
                 parse(PAGE, 5));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3, 0, false", "4, 0, true", "3, 1, true"})
+    void parse_snapshotSeries_detectsTransfer(int started, int toPeer, boolean expected) throws Exception {
+        String page = PAGE + """
+                etcd_network_snapshot_send_inflights_total{To="a1"} 0
+                etcd_network_snapshot_send_inflights_total{To="b2"} %d
+                grpc_server_handled_total{grpc_code="OK",grpc_method="Snapshot"} 2
+                grpc_server_handled_total{grpc_code="Unavailable",grpc_method="Snapshot"} 1
+                grpc_server_started_total{grpc_method="Snapshot"} %d
+                grpc_server_started_total{grpc_method="Watch"} 99
+                """.formatted(toPeer, started);
+
+        assertEquals(expected, parse(page, 0).sendingSnapshot());
     }
 
     /** etcd may exit in the middle of a response, and a truncated number must not be parsed. */

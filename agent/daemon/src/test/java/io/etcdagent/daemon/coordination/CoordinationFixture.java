@@ -3,7 +3,9 @@ package io.etcdagent.daemon.coordination;
 import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Time;
@@ -58,6 +60,22 @@ final class CoordinationFixture implements AutoCloseable {
 
     DisruptionRecord record() {
         return new DisruptionRecord(etcd(), keys, CALL_TIMEOUT);
+    }
+
+    /** Returns a disruption of a listed member. */
+    Disruption disruption(String operation, OperationKind kind, Phase phase) throws EtcdException {
+        MemberList list = etcd().call(CALL_TIMEOUT, EtcdConnection::members);
+        return new Disruption(
+                operation,
+                kind,
+                list.clusterId().hex(),
+                list.members().get(0).id().hex(),
+                "node2",
+                "host2",
+                phase,
+                "a new disk",
+                "uid 0",
+                "now");
     }
 
     static Disruption claimant(String operation) {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.coordination;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -7,6 +8,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.OperationKind;
@@ -18,6 +22,8 @@ import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 @ExtendWith(SharedClusterExtension.class)
 final class DisruptionRecordIT {
@@ -178,6 +184,62 @@ final class DisruptionRecordIT {
                         .value());
     }
 
+    @ParameterizedTest
+    @CsvSource({"STOP, false", "GUARD, false", "RESTART, false", "LEAVE, false", "RECOVER, true", "JOIN, true"})
+    void read_unlistedMember_keepsOnlyReplacement(OperationKind kind, boolean kept) throws Exception {
+        record.create(claim.lockKey(), ofUnlistedMember("op-1", kind));
+
+        assertEquals(kept, record.read().isPresent());
+        assertEquals(
+                kept,
+                fixture.etcd()
+                        .get(fixture.keys().disruption(), CoordinationFixture.CALL_TIMEOUT)
+                        .isPresent());
+    }
+
+    @Test
+    void read_restoredFromAnotherCluster_isVoid() throws Exception {
+        record.create(claim.lockKey(), Samples.disruption("op-1", OperationKind.RECOVER, Phase.ADD, "now"));
+
+        assertEquals(Optional.empty(), record.read());
+    }
+
+    @Test
+    void read_takenOverAfterKeyWasRead_returnsReplacement() throws Exception {
+        DisruptionRecord.StoredDisruption stop =
+                record.create(claim.lockKey(), ofUnlistedMember("op-1", OperationKind.STOP));
+        Disruption recovery = ofUnlistedMember("op-2", OperationKind.RECOVER);
+        EtcdFailover racing = new EtcdFailover(fixture.etcd()) {
+            @Override
+            public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
+                Optional<KeyValue> value = super.get(key, timeout);
+                assertDoesNotThrow(() -> record.takeOver(stop, recovery));
+                return value;
+            }
+        };
+
+        assertEquals(
+                recovery,
+                new DisruptionRecord(racing, fixture.keys(), CoordinationFixture.CALL_TIMEOUT)
+                        .read()
+                        .orElseThrow()
+                        .disruption());
+    }
+
+    private Disruption ofUnlistedMember(String operation, OperationKind kind) throws EtcdException {
+        return new Disruption(
+                operation,
+                kind,
+                disruption(operation).clusterId(),
+                "dead",
+                "m9",
+                "host9",
+                Phase.STOP,
+                "",
+                "uid 0",
+                "now");
+    }
+
     private RestartLock.Claim claim() throws CoordinationException {
         RestartLock lock = fixture.lock(LEASE_TTL);
         RestartLock.Claim newClaim = lock.join(CoordinationFixture.claimant("test"));
@@ -189,7 +251,7 @@ final class DisruptionRecordIT {
         return newClaim;
     }
 
-    private static Disruption disruption(String operation) {
-        return Samples.disruption(operation, OperationKind.RESTART, Phase.RECORD, "now");
+    private Disruption disruption(String operation) throws EtcdException {
+        return fixture.disruption(operation, OperationKind.RESTART, Phase.RECORD);
     }
 }

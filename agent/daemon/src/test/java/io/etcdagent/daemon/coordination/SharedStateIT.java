@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.State;
@@ -258,7 +257,7 @@ final class SharedStateIT {
                 .commit(Transaction.begin().put(fixture.keys().disruption(), value), CoordinationFixture.CALL_TIMEOUT);
     }
 
-    private static Disruption disruption() {
-        return Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, "now");
+    private Disruption disruption() throws EtcdException {
+        return fixture.disruption("op-1", OperationKind.STOP, Phase.STOP);
     }
 }

@@ -287,4 +287,26 @@ class LocalMemberTest {
     private static Member responder(String name) {
         return new Member(new MemberId(7), name, List.of(), List.of(), false);
     }
+
+    @ParameterizedTest
+    @CsvSource({
+        "etcd --listen-client-urls=http://10.0.0.1:1 --advertise-client-urls=http://proxy:1, [http://10.0.0.1:1]",
+        "etcd --listen-client-urls=https://0.0.0.0:1, [https://127.0.0.1:1]",
+        "etcd --listen-client-urls=unix://socket:1 --listen-peer-urls=http://[::]:2, [http://127.0.0.1:2]",
+        "etcd --initial-advertise-peer-urls=http://nat:2, [http://127.0.0.1:2379]",
+        "kubelet, [http://endpoint:1]"
+    })
+    void listenUrls_unusualSettings_returnsOnlyOwnSockets(String commandLine, String expected) {
+        EtcdCommand command = new EtcdCommand(List.of(commandLine.split(" ", -1)), "in ExecStart", Map.of(), false);
+        LocalMember member = new LocalMember(
+                EtcdSettings.of(command, Path.of("/")),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty());
+
+        assertEquals(
+                expected, member.listenUrls(URI.create("http://endpoint:1")).toString());
+    }
 }

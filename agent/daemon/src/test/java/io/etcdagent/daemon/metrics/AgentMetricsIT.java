@@ -268,7 +268,8 @@ class AgentMetricsIT {
                 OptionalDouble.empty(),
                 OptionalDouble.of(1),
                 OptionalDouble.of(0),
-                proposalsFailed);
+                proposalsFailed,
+                false);
     }
 
     private static CertificateInfo certificate(boolean trustAnchor, long expirySeconds) {

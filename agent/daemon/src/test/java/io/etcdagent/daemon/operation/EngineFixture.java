@@ -3,9 +3,11 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.time.Time;
@@ -14,9 +16,13 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -66,8 +72,21 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
         return new TestEngine(this, unit, observer, store, time);
     }
 
+    /** Returns a client that lists the sample members, because the record of an unlisted member is void. */
     EtcdFailover etcd() {
-        return new EtcdFailover(() -> List.of(connections.get(endpoint)), callTimeout, System::nanoTime);
+        MemberList members = new MemberList(NODE.cluster(), List.of(ClusterFixture.member(1, "m1", false)));
+        InvocationHandler handler = (proxy, method, arguments) -> {
+            try {
+                return method.getName().equals("members")
+                        ? members
+                        : method.invoke(connections.get(endpoint), arguments);
+            } catch (InvocationTargetException e) {
+                throw Objects.requireNonNull(e.getCause());
+            }
+        };
+        EtcdConnection connection = (EtcdConnection)
+                Proxy.newProxyInstance(getClass().getClassLoader(), new Class<?>[] {EtcdConnection.class}, handler);
+        return new EtcdFailover(() -> List.of(connection), callTimeout, System::nanoTime);
     }
 
     /** Writes the disruption record of an agent that crashed in the given phase of operation op-1. */

@@ -61,6 +61,7 @@ public final class TestEngine {
                 unit,
                 connections,
                 fixture::endpoint,
+                List::of,
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 observation -> NO_FINDINGS,
@@ -128,7 +129,10 @@ public final class TestEngine {
         RestoredData restoredData =
                 new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
         StorageLimits storage = new StorageLimits(
-                OptionalLong::empty, () -> OptionalLong.of(Long.MAX_VALUE), member -> OptionalLong.empty());
+                OptionalLong::empty,
+                () -> OptionalLong.of(Long.MAX_VALUE),
+                member -> OptionalLong.empty(),
+                endpoint -> Optional.of(false));
         return new Procedures(
                 localEtcd,
                 observer,

@@ -140,4 +140,17 @@ class DefragmentWindowSimulationTest {
             assertEquals(List.of(), rollouts(fixture));
         });
     }
+
+    @Test
+    void window_memberSendsSnapshot_skipsOnlyThatMember() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = cluster(scheduler, MIB, 300 * MIB);
+            fixture.node(fixture.hosts.get(1)).setSnapshotsInFlight(1);
+
+            sleepUntilMinute(scheduler, 20);
+
+            assertEquals(1, fragmentedMembers(fixture));
+            assertEquals(List.of(RolloutState.SUCCEEDED), rollouts(fixture));
+        });
+    }
 }

@@ -55,6 +55,7 @@ final class EtcdNode {
     private Phase phase = Phase.DOWN;
     private int epoch;
     private int startCount;
+    private int snapshotsInFlight;
     private int exitStatus;
     private Optional<EtcdExit> exit = Optional.empty();
 
@@ -387,6 +388,14 @@ final class EtcdNode {
 
     Duration remainingDefragmentTime() {
         return Duration.ofNanos(Math.max(0, busyUntilNanos - scheduler.nanos()));
+    }
+
+    int snapshotsInFlight() {
+        return snapshotsInFlight;
+    }
+
+    void setSnapshotsInFlight(int count) {
+        snapshotsInFlight = count;
     }
 
     void addWatch(SimulatedWatch watch) {

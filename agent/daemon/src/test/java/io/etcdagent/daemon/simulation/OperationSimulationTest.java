@@ -509,4 +509,26 @@ class OperationSimulationTest {
             assertEquals(List.of(), cluster.etcd.committedKeys(SimulatedAgent.KEYS.disruption()));
         });
     }
+
+    @Test
+    void clearAlarm_peerSendsSnapshot_failsUntilTransferEnds() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, Faults.NONE);
+            OperationRequest request = OperationRequest.of(OperationKind.CLEAR_ALARM);
+            EtcdNode sender = cluster.etcd.node(cluster.peer.name());
+            scheduler.addInvariant(
+                    "a sender is not defragmented", () -> sender.snapshotsInFlight() == 0 || !sender.isDefragmenting());
+            cluster.clients.exceedQuota();
+            cluster.settle();
+            sender.setSnapshotsInFlight(1);
+
+            cluster.submit(cluster.host, request);
+            cluster.awaitIdle(cluster.host);
+
+            assertEquals(
+                    OperationState.FAILED, cluster.lastOperation(cluster.host).state());
+            sender.setSnapshotsInFlight(0);
+            cluster.run(cluster.host, request, () -> cluster.data().alarms().isEmpty());
+        });
+    }
 }

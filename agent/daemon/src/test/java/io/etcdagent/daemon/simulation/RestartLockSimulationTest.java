@@ -136,11 +136,12 @@ class RestartLockSimulationTest {
         }
 
         private Disruption disruption() {
+            EtcdData data = etcd.node(name).data().orElseThrow();
             return new Disruption(
                     name + "-" + scheduler.random().nextInt(),
                     OperationKind.RESTART,
-                    "1",
-                    "1",
+                    data.clusterId().hex(),
+                    data.memberId().hex(),
                     name,
                     name,
                     Phase.RECORD,

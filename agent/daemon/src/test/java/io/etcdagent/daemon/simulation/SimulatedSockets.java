@@ -45,8 +45,9 @@ final class SimulatedSockets extends Network {
             @Override
             public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {
                 EtcdNode node = connect(endpoint, timeout);
-                String page = METRICS + "etcd_server_quota_backend_bytes "
-                        + node.settings().quotaBytes() + "\nprocess_start_time_seconds " + node.startCount();
+                String page = METRICS + "etcd_network_snapshot_send_inflights_total " + node.snapshotsInFlight()
+                        + "\netcd_server_quota_backend_bytes " + node.settings().quotaBytes()
+                        + "\nprocess_start_time_seconds " + node.startCount();
                 return page.lines().filter(sample.asMatchPredicate()).toList();
             }
 

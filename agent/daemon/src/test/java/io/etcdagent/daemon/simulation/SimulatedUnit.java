@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.simulation.EtcdNode.Phase;
 import io.etcdagent.daemon.simulation.filesystem.Content;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -20,6 +21,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A simulated systemd unit for etcd. As with systemd, queued jobs and the rescue timer keep running after the agent has
@@ -94,6 +96,12 @@ final class SimulatedUnit implements EtcdUnit {
 
     /** Whether a stop or restart job is waiting for the guard. */
     private boolean jobWaiting;
+
+    /** The state of the unit while it does not control etcd, and null otherwise. */
+    private @Nullable ActiveState detachedState;
+
+    private ActiveState detachedStartResult = ActiveState.ACTIVE;
+    private int detachedStarts;
 
     /**
      * Creates an enabled unit without starting it.
@@ -240,6 +248,16 @@ final class SimulatedUnit implements EtcdUnit {
         if (enabled) {
             startWhenStopped();
         }
+    }
+
+    /** Lets etcd run outside the unit, so that the agent's stops and starts change only the unit's state. */
+    void detach(ActiveState state, ActiveState afterStart) {
+        detachedState = state;
+        detachedStartResult = afterStart;
+    }
+
+    void attach() {
+        detachedState = null;
     }
 
     /** Fails the given number of systemctl calls. */
@@ -421,6 +439,9 @@ final class SimulatedUnit implements EtcdUnit {
     @Override
     public UnitState state() throws UnitException {
         systemctl("show");
+        if (detachedState != null) {
+            return ClusterFixture.unit(detachedState, Optional.of("detached-" + detachedStarts));
+        }
         boolean down = node.phase() == Phase.DOWN;
         ActiveState activeState = activeState();
         return new UnitState(
@@ -447,6 +468,9 @@ final class SimulatedUnit implements EtcdUnit {
     }
 
     ActiveState activeState() {
+        if (detachedState != null) {
+            return detachedState;
+        }
         if (node.phase() == Phase.DOWN) {
             if (autoRestartPending) {
                 return ActiveState.ACTIVATING;
@@ -469,6 +493,10 @@ final class SimulatedUnit implements EtcdUnit {
         } finally {
             aboutToStop = false;
         }
+        if (detachedState != null) {
+            detachedState = ActiveState.INACTIVE;
+            return;
+        }
         queueStop();
         if (!scheduler.waitUntil(() -> !stopping, timeout, "await stop") || node.phase() != Phase.DOWN) {
             throw new UnitException("etcd is still running after systemctl stop");
@@ -485,6 +513,11 @@ final class SimulatedUnit implements EtcdUnit {
         systemctl("start");
         if (denyStarts) {
             throw new UnitException("systemctl start failed: Access denied");
+        }
+        if (detachedState != null) {
+            detachedStarts += detachedState == ActiveState.ACTIVE ? 0 : 1;
+            detachedState = detachedStartResult;
+            return;
         }
         startForAgent();
     }

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.maintenance;
 
 import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.SnapshotGate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.daemon.operation.GateCheck;
@@ -25,13 +26,16 @@ public final class DefragmentProcedure implements Procedure {
     private final MemberLifecycle lifecycle;
     private final OperationGates gates;
 
-    /** Creates the procedure, whose gates are the stop gates and a check of the free disk space. */
+    /** Creates the procedure, whose gates are the stop gates and checks for disk space and snapshots. */
     public DefragmentProcedure(
             LocalEtcd localEtcd, MemberLifecycle lifecycle, GateCheck stopGates, StorageLimits storage) {
         this.localEtcd = localEtcd;
         this.lifecycle = lifecycle;
-        this.gates = stopGates.withExtraGate((cluster, overrides) ->
-                DiskSpaceGate.checkLocalMember(cluster, storage.localFree().get(), overrides));
+        this.gates = stopGates.withExtraGates(
+                (cluster, overrides) -> DiskSpaceGate.checkLocalMember(
+                        cluster, storage.localFree().get(), overrides),
+                (cluster, overrides) ->
+                        SnapshotGate.check(storage.sendingSnapshot().apply(localEtcd.endpoint()), overrides));
     }
 
     @Override
@@ -48,6 +52,7 @@ public final class DefragmentProcedure implements Procedure {
     public Set<GateId> overridableGates() {
         Set<GateId> gateIds = new TreeSet<>(Gate.overridable(StopGates.GATES));
         gateIds.add(GateId.DISK_SPACE);
+        gateIds.add(GateId.NO_SNAPSHOT);
         gateIds.addAll(StartGates.overridable());
         return gateIds;
     }

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.maintenance;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -179,17 +178,7 @@ final class NospaceOperation extends Operation {
         return Gate.failed(NospaceGates.check(new NospaceGates.NospaceContext(
                 cluster,
                 cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
-                stopGates.recordState(cluster, disruption -> isForRemovedMember(disruption, cluster)))));
-    }
-
-    /**
-     * Returns whether the record belongs to a removed member and can be ignored. A removed member cannot affect the
-     * quorum, and its host cannot rejoin until the alarm is cleared. The record of a replacement is not ignored,
-     * because it also covers the new member.
-     */
-    private static boolean isForRemovedMember(Disruption disruption, ClusterView cluster) {
-        return !disruption.kind().createsNewMember()
-                && cluster.confirmsAbsenceOf(MemberId.parse(disruption.memberId()));
+                stopGates.recordState(cluster, disruption -> false))));
     }
 
     private Optional<List<String>> lockQueue() {
@@ -369,6 +358,9 @@ final class NospaceOperation extends Operation {
         long sizeAfter;
         try {
             awaitCompacted(member);
+            // Another member may serve its metrics only locally, which must not prevent the repair of an outage.
+            boolean sendingSnapshot =
+                    storage.sendingSnapshot().apply(member.endpoint()).orElse(false);
             // Waiting can take minutes, during which another member may have failed.
             ClusterView cluster = recheckGates(defragmentedCount);
             MemberObservation compactedMember = cluster.observation(
@@ -378,6 +370,10 @@ final class NospaceOperation extends Operation {
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);
             if (shouldSkip(compactedMember, diskSpace)) {
                 return false;
+            }
+            if (sendingSnapshot) {
+                throw retryableFailure(
+                        notClearedNotice(label + " is sending a snapshot.", defragmentedCount), List.of());
             }
             error = DefragmentOperation.defragment(member, label, status, run);
             awaitAllHealthy(label, error);

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.membership;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RemovalGates;
@@ -15,7 +14,6 @@ import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.membership.LeaveProcedure.DataLocator;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.EtcdUnit;
@@ -33,8 +31,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Removes the local member from the cluster, stops etcd and moves its data aside. If the member has already been
@@ -49,8 +45,6 @@ import org.slf4j.LoggerFactory;
  * </ul>
  */
 final class LeaveOperation extends MembershipOperation {
-
-    private static final Logger log = LoggerFactory.getLogger(LeaveOperation.class);
 
     private final DataLocator dataLocator;
     private final Gates gates;
@@ -76,7 +70,7 @@ final class LeaveOperation extends MembershipOperation {
         try {
             Optional<ClusterView> remainingCluster =
                     run.checkpoint().isCommittedMembershipChange() ? resume() : checkAndRemove();
-            return remainingCluster.map(this::decommission).orElseGet(this::unconfirmedRemoval);
+            return remainingCluster.isPresent() ? decommission(remainingCluster.get()) : unconfirmedRemoval();
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
@@ -123,30 +117,32 @@ final class LeaveOperation extends MembershipOperation {
     }
 
     /** Performs the steps after the removal. All of them are idempotent. */
-    private OperationResult decommission(ClusterView remainingCluster) {
+    private OperationResult decommission(ClusterView remainingCluster) throws InterruptedException {
         run.advance(Phase.MOVE_ASIDE, "stopping etcd and moving its data aside");
         EtcdUnit unit = services.localEtcd().unit();
+        DataDirectory data;
         List<Path> oldData;
         try {
-            DataDirectory data = dataLocator.locate();
+            data = dataLocator.locate();
             data.blockStart(
                     DataDirectory.LEAVE_OWNER,
                     run.node().label() + " left cluster " + run.node().cluster().hex() + " at "
                             + run.checkpoint().startedAt() + ".");
             // A previous operation may have left the timer armed.
             run.timerRenewal().disarm();
-            unit.stop(SafeStop.STOP_TIMEOUT);
+            services.lifecycle().stopEtcd();
             String suffix = run.checkpoint().oldDataSuffix();
             data.moveAside(suffix);
             oldData = data.findMovedAside(suffix);
         } catch (IOException | UnitException e) {
-            tryDeleteRecord();
             return unfinished(
                     run.node().label() + " was removed, but this host cannot be cleaned up: " + e.getMessage());
         }
         Notice notice = Notice.of(run.node().label() + " has left the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster, member))
                 .withDetail("etcd is stopped and blocked from starting, so it cannot create a new cluster.")
+                .withDetail(
+                        "To use this host for a new cluster, first delete the directory " + data.inhibitorPath() + ".")
                 .withDetail("Unless the unit is disabled, it will fail or restart in a loop after the next boot.")
                 .withDetails(oldData.stream()
                         .map(path -> "The old data was preserved: " + path)
@@ -162,15 +158,6 @@ final class LeaveOperation extends MembershipOperation {
                 "deleting the member's agent state and the disruption record",
                 () -> services.removal().cleanUp(member),
                 OperationResult.of(OperationState.SUCCEEDED, notice));
-    }
-
-    /** Deletes the disruption record early, so that a problem on the removed member's host cannot block restarts. */
-    private void tryDeleteRecord() {
-        try {
-            services.removal().cleanUp(member);
-        } catch (CoordinationException e) {
-            log.warn("{}", e.getMessage());
-        }
     }
 
     @Override

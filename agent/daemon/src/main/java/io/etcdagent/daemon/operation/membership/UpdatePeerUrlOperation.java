@@ -169,8 +169,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         updated = isListed(gates.urls(), cluster);
         boolean updatePending =
                 !updated && !cluster.isListStale() && !gates.urls().isEmpty();
-        boolean stopPending =
-                observation.unit().filter(this::isOriginalInvocation).isPresent();
+        boolean stopPending = observation.unit().filter(this::isStillRunning).isPresent();
         if (stopPending) {
             try {
                 // Cancels a stop job that may still be queued in systemd, so that a refusal leaves etcd running.
@@ -183,10 +182,11 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         return stopPending || updatePending ? updateAndRestart() : start(null);
     }
 
-    private boolean isOriginalInvocation(UnitState unit) {
-        return !unit.isDown()
-                && unit.activeState() != UnitState.ActiveState.DEACTIVATING
-                && run.checkpoint().isPreviousInvocation(unit);
+    private boolean isStillRunning(UnitState unit) {
+        return unit.isDown()
+                ? services.lifecycle().mayBeListening()
+                : unit.activeState() != UnitState.ActiveState.DEACTIVATING
+                        && run.checkpoint().isPreviousInvocation(unit);
     }
 
     private OperationResult start(@Nullable String stopFailure) throws InterruptedException {

@@ -398,13 +398,19 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
      * Restores etcd and the agent to their previous state, as far as that is safe. Returns a description of what was
      * not restored.
      */
-    private List<String> restoreHost() throws IOException, UnitException, OperationStoreException {
+    private List<String> restoreHost()
+            throws IOException, UnitException, OperationStoreException, InterruptedException {
         DataDirectory data = services.memberData().directory();
         List<Path> oldDataPaths = services.memberData().findMovedAside(run.checkpoint());
         boolean restorable = plan().unblockOnUndo() && oldDataPaths.isEmpty();
         if (!restorable) {
             data.blockStart(run.id(), "Join " + run.id() + " failed, so this host has no member.");
-            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
+            try {
+                lifecycle.stopEtcd();
+            } catch (UnitException e) {
+                // The join must end anyway, because every retry would take the disruption record again.
+                run.reportProgress("cannot stop etcd: " + e.getMessage());
+            }
         }
         data.deleteStaging();
         procedure.switchToOrigin(run.checkpoint());

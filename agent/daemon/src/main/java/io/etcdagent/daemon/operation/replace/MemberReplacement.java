@@ -20,7 +20,6 @@ import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.storage.FileErrors;
@@ -420,10 +419,11 @@ final class MemberReplacement {
      * Creates the start inhibitor before stopping etcd, because a reboot, the rescue timer or an operator can start the
      * unit at any time.
      */
-    void stopAndBlockStart(DataDirectory data, String reason) throws RetryLaterException, IOException {
+    void stopAndBlockStart(DataDirectory data, String reason)
+            throws RetryLaterException, IOException, InterruptedException {
         data.blockStart(run.id(), reason);
         try {
-            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
+            lifecycle.stopEtcd();
         } catch (UnitException e) {
             throw new RetryLaterException("Cannot stop etcd", e);
         }

@@ -1,8 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -13,7 +11,6 @@ import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
-import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
@@ -23,7 +20,6 @@ import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
-import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildEvidence;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
@@ -76,7 +72,6 @@ final class RebuildOperation extends Operation {
                     + " Restart all of them, including kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
     private final LocalEtcd localEtcd;
-    private final Coordination coordination;
     private final MemberLifecycle lifecycle;
     private final ReplacementProcedure procedure;
     private final RebuildCheck check;
@@ -97,7 +92,6 @@ final class RebuildOperation extends Operation {
     RebuildOperation(
             OperationRun run,
             LocalEtcd localEtcd,
-            Coordination coordination,
             MemberLifecycle lifecycle,
             ReplacementProcedure procedure,
             RebuildCheck check,
@@ -106,7 +100,6 @@ final class RebuildOperation extends Operation {
             String rebuildKey) {
         super(run);
         this.localEtcd = localEtcd;
-        this.coordination = coordination;
         this.lifecycle = lifecycle;
         this.procedure = procedure;
         this.check = check;
@@ -194,7 +187,7 @@ final class RebuildOperation extends Operation {
                 "check", () -> corruption = restoredData.findCorruption(backup).orElse(null));
     }
 
-    private void stopEtcd() throws OperationAbortedException {
+    private void stopEtcd() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.STOP, "stopping etcd to flush its database file");
         if (!run.mustStayStopped()) {
             // The restore can take an hour. If the agent crashes in the meantime, the timer starts etcd with its old
@@ -202,7 +195,7 @@ final class RebuildOperation extends Operation {
             run.timerRenewal().arm();
         }
         try {
-            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
+            lifecycle.stopEtcd();
         } catch (UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
@@ -292,7 +285,7 @@ final class RebuildOperation extends Operation {
             }
             restoredData.blockStart(oldDataSuffix(), "Rebuild " + run.id() + " is replacing the data.");
             // A reboot may have started etcd on the new data before the checkpoint was written.
-            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
+            lifecycle.stopEtcd();
             restoredData.install(oldDataSuffix());
             // Arm the timer first, because writing the checkpoint may hang or fail on a faulty disk.
             run.timerRenewal().arm();
@@ -327,7 +320,6 @@ final class RebuildOperation extends Operation {
                 () -> {
                     localEtcd.unit().rescueTimer().disarm();
 
-                    removeOldRecord();
                     restoredData.deleteStaged();
                 },
                 result);
@@ -433,21 +425,6 @@ final class RebuildOperation extends Operation {
             return Optional.empty();
         } catch (EtcdException e) {
             return Optional.of(e);
-        }
-    }
-
-    /**
-     * Removes a disruption record of the old cluster that was restored with the data. No other agent would remove it.
-     */
-    private void removeOldRecord() throws CoordinationException {
-        Optional<DisruptionRecord.StoredDisruption> staleRecord = coordination
-                .record()
-                .read()
-                .filter(stored -> !stored.disruption()
-                        .clusterId()
-                        .equals(run.node().cluster().hex()));
-        if (staleRecord.isPresent()) {
-            coordination.record().clear(staleRecord.get().token());
         }
     }
 

@@ -94,8 +94,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
 
     @Override
     public Operation create(OperationRun run) {
-        return new RebuildOperation(
-                run, localEtcd, coordination, lifecycle, this, check, restoredData, otherClusters, rebuildKey);
+        return new RebuildOperation(run, localEtcd, lifecycle, this, check, restoredData, otherClusters, rebuildKey);
     }
 
     @Override

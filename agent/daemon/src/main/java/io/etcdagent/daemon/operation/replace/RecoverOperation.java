@@ -64,6 +64,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
     private final EtcdConnections connections;
+    private final MemberLifecycle lifecycle;
     private final ReplacementProcedure procedure;
     private final RecoverGateCheck gateCheck;
     private final SafeStop stop;
@@ -95,6 +96,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.connections = connections;
+        this.lifecycle = lifecycle;
         this.procedure = procedure;
         this.gateCheck = gateCheck;
         this.stop = lifecycle.newStop(run, gateCheck);
@@ -175,7 +177,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
      *
      * @return the cluster to switch back to if the recovery is undone, or empty if the agent did not switch
      */
-    private Optional<MemberList> switchToRebuiltCluster() throws OperationAbortedException {
+    private Optional<MemberList> switchToRebuiltCluster() throws OperationAbortedException, InterruptedException {
         Optional<MemberList> rebuiltMembers = otherClusters.findRebuiltCluster();
         if (rebuiltMembers.isEmpty()) {
             return Optional.empty();
@@ -204,7 +206,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
      * Stops a local member of the old cluster, so that it cannot restore the quorum of that cluster. The stop is safe,
      * because the old cluster has already lost its quorum.
      */
-    private void stopOldMember() throws OperationAbortedException {
+    private void stopOldMember() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "the cluster was rebuilt on another host");
         if (!run.mustStayStopped()) {
             run.reportProgress("stopping etcd, which still belongs to the old cluster");
@@ -268,9 +270,9 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
     }
 
-    private void stopEtcd() throws OperationAbortedException {
+    private void stopEtcd() throws OperationAbortedException, InterruptedException {
         try {
-            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
+            lifecycle.stopEtcd();
         } catch (UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
