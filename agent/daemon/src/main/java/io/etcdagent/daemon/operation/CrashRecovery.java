@@ -240,7 +240,7 @@ final class CrashRecovery {
         boolean stopping = checkpoint.isRunning()
                 && checkpoint.phase() == Phase.STOP
                 && (checkpoint.kind() == OperationKind.RESTART || checkpoint.kind() == OperationKind.STOP);
-        if (stopping && readUnitState().filter(UnitState::isDown).isPresent() && lifecycle.mayBeListening()) {
+        if (stopping && readUnitState().filter(UnitState::hasEnded).isPresent() && lifecycle.mayBeListening()) {
             store.tryWrite(checkpoint.afterIneffectiveStop());
             return checkpoint.afterIneffectiveStop();
         }

@@ -103,7 +103,18 @@ public final class MemberLifecycle {
     public void stopEtcd() throws UnitException, InterruptedException {
         // After the stop, only the settings of the next start are known.
         List<URI> urls = localEtcd.listenUrls();
-        localEtcd.unit().stop(STOP_TIMEOUT);
+        try {
+            localEtcd.unit().stop(STOP_TIMEOUT);
+        } catch (UnitException e) {
+            if (e.kind() == UnitException.Kind.PROCESSES_LEFT) {
+                awaitClosed(urls);
+            }
+            throw e;
+        }
+        awaitClosed(urls);
+    }
+
+    private void awaitClosed(List<URI> urls) throws UnitException, InterruptedException {
         Optional<URI> listener = Poller.of(time, PORT_TIMEOUT)
                 .poll(time.after(CLOSE_TIMEOUT), () -> findListener(urls), Optional::isEmpty);
         if (listener.isPresent()) {

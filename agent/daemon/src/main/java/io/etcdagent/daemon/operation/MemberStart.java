@@ -219,7 +219,7 @@ public final class MemberStart {
     }
 
     private static boolean hasExited(UnitState state) {
-        return state.isDown() || state.isAutoRestarting() || (state.restarts() > 1 && !state.isActive());
+        return state.hasEnded() || state.isAutoRestarting() || (state.restarts() > 1 && !state.isActive());
     }
 
     private List<GateView> await(Deadline deadline, Runnable beforeObservation, Predicate<HealthObservation> isFatal)

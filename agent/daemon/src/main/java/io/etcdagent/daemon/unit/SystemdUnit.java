@@ -115,7 +115,7 @@ public final class SystemdUnit implements EtcdUnit {
         boolean hasLeftoverProcesses = down && properties.hasProcesses(controlGroups);
         return new UnitState(
                 hasLeftoverProcesses ? ActiveState.DEACTIVATING : activeState,
-                hasLeftoverProcesses ? "processes-left" : properties.get("SubState"),
+                hasLeftoverProcesses ? UnitState.PROCESSES_LEFT : properties.get("SubState"),
                 Optional.of(properties.get("InvocationID")).filter(id -> !id.isEmpty()),
                 stateChangeTime(properties),
                 intProperty(properties, "MainPID"),
@@ -206,6 +206,7 @@ public final class SystemdUnit implements EtcdUnit {
         UnitState state = state();
         if (!state.isDown()) {
             throw new UnitException(
+                    state.hasEnded() ? UnitException.Kind.PROCESSES_LEFT : UnitException.Kind.OTHER,
                     unit + " is still " + state.describe() + " with main PID " + state.mainPid() + ": " + stopOutcome);
         }
     }

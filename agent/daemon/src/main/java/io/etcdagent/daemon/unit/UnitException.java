@@ -18,6 +18,8 @@ public final class UnitException extends Exception {
         LOAD_FAILED,
         /** The unit is down, but etcd's ports do not refuse connections. */
         STILL_LISTENING,
+        /** The unit has stopped, but processes remain in its control group. */
+        PROCESSES_LEFT,
         /** Any other failure. The state of the unit may be unknown. */
         OTHER
     }

@@ -25,6 +25,8 @@ public record UnitState(
         int exitStatus,
         int restarts) {
 
+    static final String PROCESSES_LEFT = "processes-left";
+
     /** systemd's ActiveState. */
     public enum ActiveState implements WireEnum {
         ACTIVE,
@@ -94,5 +96,10 @@ public record UnitState(
     /** Returns true only if no etcd process can be running. */
     public boolean isDown() {
         return activeState == ActiveState.INACTIVE || activeState == ActiveState.FAILED;
+    }
+
+    /** Returns whether systemd considers the unit down, even if it has left processes behind. */
+    public boolean hasEnded() {
+        return isDown() || subState.equals(PROCESSES_LEFT);
     }
 }

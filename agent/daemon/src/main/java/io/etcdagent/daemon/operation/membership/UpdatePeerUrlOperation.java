@@ -183,7 +183,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     }
 
     private boolean isStillRunning(UnitState unit) {
-        return unit.isDown()
+        return unit.hasEnded()
                 ? services.lifecycle().mayBeListening()
                 : unit.activeState() != UnitState.ActiveState.DEACTIVATING
                         && run.checkpoint().isPreviousInvocation(unit);
