@@ -321,6 +321,11 @@ class AdviceSimulationTest {
     void minorityIsRolledBackDuringMaintenance_onlyRecoveryIsSuggested() {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.rollBackDuringMaintenance();
+            // The advice differs during the moment in which the restart loop is running etcd.
+            EtcdNode node = cluster.fixture.node(host);
+            int starts = node.startCount();
+            cluster.fixture.await(
+                    "etcd has exited again", () -> node.startCount() > starts && node.phase() == EtcdNode.Phase.DOWN);
 
             HealthReport report = cluster.shell.health(host).orElseThrow();
 
