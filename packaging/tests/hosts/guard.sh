@@ -42,7 +42,8 @@ scenario_guard_passes_stop_and_cancels_restart_that_costs_quorum() {
 scenario_guard_staggers_restarts_without_lock() {
     local name since=$EPOCHREALTIME
     assert for_each_host enable_guard && assert set_alarm ACTIVATE NOSPACE && assert restart_all_in_turn NOSPACE &&
-        assert set_alarm DEACTIVATE NOSPACE && assert await_idle_cluster || return 1
+        assert set_alarm DEACTIVATE NOSPACE && assert no_write_was_lost || return 1
+    expected_down=("${cluster_hosts[@]}")
     assert for_each_host give_agent_foreign_certificate && assert restart_all_in_turn 'No member serves this agent' || return 1
     for name in "${cluster_hosts[@]}"; do
         assert remove_drop_ins "$name" etcd-agent.service && assert on_host "$name" systemctl restart etcd-agent || return 1
@@ -53,7 +54,7 @@ scenario_guard_staggers_restarts_without_lock() {
 scenario_guard_ignores_unknown_alarm() {
     local since=$EPOCHREALTIME
     assert for_each_host enable_guard && assert set_alarm ACTIVATE 7 && assert restart_all_in_turn 'proceeds.' &&
-        assert await 60 is_lock_free && assert set_alarm DEACTIVATE 7
+        assert await 60 is_lock_free && assert set_alarm DEACTIVATE 7 && assert no_write_was_lost
 }
 
 # The client stands in for one that a false agent has taken over.
@@ -96,7 +97,7 @@ scenario_guard_never_traps_operator() {
     assert on_host host2 systemctl --no-block poweroff && assert complete_reboot host2 && assert guard_did_not_wait_in_previous_boot host2 'a poweroff' || return 1
 
     # Several members were stopped deliberately, so only the writes are checked.
-    assert exits_with 0 ctl host1 start && assert await_idle_cluster && assert collect_report && assert grep -qx 'lost 0' <<<"$report" || return 1
+    assert exits_with 0 ctl host1 start && assert no_write_was_lost || return 1
     expected_down=(host1)
     assert exits_with 0 ctl host1 restart
 }
@@ -175,7 +176,6 @@ restart_etcd() { on_host "$1" systemctl restart etcd; }
 restart_etcd_twice() { on_host "$1" sh -c 'systemctl restart etcd && systemctl restart etcd'; }
 reboot_host() { on_host "$1" shutdown -r now; }
 touch_unit_file() { on_host "$1" touch /lib/systemd/system/etcd.service; }
-etcd_is_starting() { [ "$(on_host "$1" systemctl show -P ActiveState etcd)" = activating ]; }
 etcd_pids() { local name; for name in "${cluster_hosts[@]}"; do main_pid "$name" etcd; done; }
 etcd_was_auto_restarted() { [ "$(on_host "$1" systemctl show -P NRestarts etcd)" != 0 ]; }
 break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
@@ -202,8 +202,13 @@ restart_all_in_turn() {
     local name start=$SECONDS
     for_each_host restart_etcd && log "    all restarts took $((SECONDS - start)) s" || return 1
     for name in "${cluster_hosts[@]}"; do await 60 guard_is_active "$name" && read_guard_log "$name" && output_contains "$1" || return 1; done
-    verify_report "${cluster_hosts[@]}"
+    # The observer cannot tell, because /health fails during an alarm. The hosts share the monotonic clock.
+    for name in "${cluster_hosts[@]}"; do
+        on_host "$name" systemctl show -P ActiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic etcd | sort -n | xargs
+    done | sort -n | awk 'NR > 1 { printf "    %d ms between two restarts\n", ($1 - up) / 1000; if ($1 < up) exit 1 } { up = $2 }' >&2
 }
+
+no_write_was_lost() { await_idle_cluster && collect_report && grep -qx 'lost 0' <<<"$report"; }
 
 has_no_record() { etcdctl_with_long_timeout host3 get /etcd-agent/disruption -w fields | grep -qx '"Count" : 0'; }
 
