@@ -75,7 +75,7 @@ scenario_guard_never_traps_operator() {
 
     assert on_host host2 systemctl stop etcd-agent && assert restart_etcd host2 && assert guard_did_not_wait host2 'no agent' &&
         assert on_host host2 systemctl stop etcd && assert await 60 api_reports host3 /v1/health '"verdict":"unavailable"' &&
-        assert on_host host3 systemctl restart --no-block etcd && assert await 60 etcd_is_starting host3 &&
+        assert on_host host3 systemctl restart --no-block etcd && assert await 60 etcd_is_activating host3 &&
         assert guard_did_not_wait host3 'no quorum' && assert on_host host2 systemctl start etcd etcd-agent && assert await_serving host2 || return 1
 
     assert on_host host2 systemctl kill -s KILL etcd && assert await 60 etcd_was_auto_restarted host2 && assert await_serving host2 &&
@@ -176,6 +176,7 @@ restart_etcd() { on_host "$1" systemctl restart etcd; }
 restart_etcd_twice() { on_host "$1" sh -c 'systemctl restart etcd && systemctl restart etcd'; }
 reboot_host() { on_host "$1" shutdown -r now; }
 touch_unit_file() { on_host "$1" touch /lib/systemd/system/etcd.service; }
+etcd_is_activating() { [ "$(on_host "$1" systemctl show -P ActiveState etcd)" = activating ]; }
 etcd_pids() { local name; for name in "${cluster_hosts[@]}"; do main_pid "$name" etcd; done; }
 etcd_was_auto_restarted() { [ "$(on_host "$1" systemctl show -P NRestarts etcd)" != 0 ]; }
 break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
