@@ -23,6 +23,7 @@ import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AcceptedRollback;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.net.URI;
 import java.time.Duration;
@@ -31,6 +32,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
@@ -80,7 +82,7 @@ public record RollbackAcceptance(
                         + restoredCluster.voters().size() + " voters are serving reads.");
             }
             EtcdConnection etcd = voterConnections.values().iterator().next();
-            requireSameRevision(voterConnections);
+            requireSameRevision(voterConnections, cluster);
             long revision = etcd.revision(TIMEOUT);
             requireSameData(voterConnections, revision, force);
             // The agents already ignore a rollout from another cluster.
@@ -200,20 +202,37 @@ public record RollbackAcceptance(
     /**
      * Checks that linearizable reads return monotonic revisions across all members, as they must in a single history.
      */
-    private static void requireSameRevision(Map<Member, EtcdConnection> voterConnections)
+    private void requireSameRevision(Map<Member, EtcdConnection> voterConnections, ClusterView cluster)
             throws EtcdException, RequestRefusedException {
         long maxRevision = 0;
         for (int round = 0; round < 2; round++) {
             for (Map.Entry<Member, EtcdConnection> entry : voterConnections.entrySet()) {
                 long revision = entry.getValue().revision(TIMEOUT);
                 if (revision < maxRevision) {
-                    throw refused(
+                    Notice notice = Notice.of(
                             "The members have different data: " + entry.getKey().name() + " is at revision " + revision
                                     + ", another at " + maxRevision + ". " + DATA_MISMATCH_REMEDY);
+                    throw new RequestRefusedException(
+                            RequestRefusedException.Reason.CONFLICT,
+                            notice.withNext(stopDivergedSteps(voterConnections.keySet(), cluster)));
                 }
                 maxRevision = revision;
             }
         }
+    }
+
+    /** A voter that answers reads but does not count as serving has diverged from the leader. */
+    private List<NextStep> stopDivergedSteps(Set<Member> answering, ClusterView cluster) {
+        boolean hasQuorum = cluster.servingVoters().size()
+                >= cluster.members().orElseThrow().quorum();
+        return answering.stream()
+                .filter(voter -> hasQuorum && !cluster.isServing(voter))
+                .map(voter -> new NextStep(
+                                "To stop the minority",
+                                localEtcd.unit().manualCommands().stop())
+                        .on(voter.hostName())
+                        .onlyIf(NextStep.Condition.LOSS_ACCEPTED))
+                .toList();
     }
 
     /** Compares the hashes, because Raft does not detect members that were restored from different snapshots. */
