@@ -74,6 +74,14 @@ final class LogFloodTest {
 
     public static void main(String[] arguments) throws Exception {
         byte[][] reserved = new byte[RESERVED_BYTES >> 10][1 << 10];
+        try {
+            diagnoseFloods(arguments);
+        } finally {
+            Reference.reachabilityFence(reserved);
+        }
+    }
+
+    private static void diagnoseFloods(String[] arguments) throws Exception {
         Path log = Path.of(arguments[0], "etcd.log");
         Path program = Commands.writeScript(log.resolveSibling("journalctl"), "exec cat " + log);
         Journalctl journal = new Journalctl(program.toString(), Duration.ofMinutes(1));
@@ -86,7 +94,6 @@ final class LogFloodTest {
             assertEquals(diagnose(journal.tailInvocation("1", MAX_LINES)), fromFile.get());
         }
         diagnose(List.of("{" + "\"a\":\"\",".repeat(15_000), FATAL_LINE));
-        Reference.reachabilityFence(reserved);
     }
 
     private static void writeFlood(Path log, int lineLength, String terminator, Random random) throws IOException {
