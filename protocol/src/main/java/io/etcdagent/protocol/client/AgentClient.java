@@ -52,8 +52,8 @@ public final class AgentClient {
     /** An unavailable node responds with this status and a complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
 
-    /** Added to the timeout of an upgrade request, because every agent has to read its member's WAL. */
-    private static final Duration UPGRADE_CHECK_TIMEOUT = Duration.ofMinutes(1);
+    /** Added to the timeout of a diagnosis and of an upgrade request, for which agents read their member's WAL. */
+    private static final Duration WAL_READ_TIMEOUT = Duration.ofMinutes(1);
 
     private static final byte[] NO_BODY = {};
 
@@ -96,7 +96,7 @@ public final class AgentClient {
 
     /** Diagnoses why the agent's member is down or unhealthy. */
     public DiagnosisReport diagnosis() throws AgentException {
-        return get(Routes.DIAGNOSIS, DiagnosisReport.class);
+        return new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT)).get(Routes.DIAGNOSIS, DiagnosisReport.class);
     }
 
     public LockView lock() throws AgentException {
@@ -164,7 +164,7 @@ public final class AgentClient {
      */
     public RolloutView startRollout(RolloutRequest request, String idempotencyKey) throws AgentException {
         AgentClient client = request.kind() == RolloutKind.UPGRADE
-                ? new AgentClient(transport, timeout.plus(UPGRADE_CHECK_TIMEOUT))
+                ? new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT))
                 : this;
         return client.post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
     }
