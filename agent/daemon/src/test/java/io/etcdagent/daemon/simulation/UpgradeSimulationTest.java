@@ -96,7 +96,14 @@ class UpgradeSimulationTest {
         }
 
         private RolloutView rollout() throws Exception {
-            return call(api -> api.rollouts().rollout());
+            return call(api -> {
+                if (api.health().members().members().isEmpty()) {
+                    // An agent that has just started reads no key until its first health check has identified the
+                    // cluster.
+                    api.health().freshHealth();
+                }
+                return api.rollouts().rollout();
+            });
         }
 
         private void change(RolloutState state) throws Exception {
