@@ -111,6 +111,9 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
                     cluster.alarmsFailure().map(failure -> ": " + failure).orElse("");
             return pass("This agent knows no member list that has this host" + cause + ".", Duration.ZERO);
         }
+        if (member.learner()) {
+            return pass("A learner does not count toward the quorum.", Duration.ZERO);
+        }
         if (members().voters().size() < MIN_VOTERS) {
             return pass("The cluster has fewer than three voters.", Duration.ZERO);
         }

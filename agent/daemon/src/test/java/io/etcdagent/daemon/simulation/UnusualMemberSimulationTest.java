@@ -7,6 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.GuardRequest.Job;
+import io.etcdagent.protocol.GuardResponse.Decision;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -83,9 +86,7 @@ class UnusualMemberSimulationTest {
         Scheduler.runMany(1, UnusualMemberSimulationTest::emptyDirectoryScenario);
     }
 
-    /** An operator has added a permanent learner. The learner is restarted and then loses its data. */
-    static void learnerScenario(Scheduler scheduler) throws Exception {
-        RepairFixture fixture = new RepairFixture(scheduler, 3);
+    private static SimulatedHost addLearner(Scheduler scheduler, RepairFixture fixture) throws Exception {
         NodeSettings settings = NodeSettings.of("learner", List.of("host1", "host2", "host3", "learner"))
                 .withExisting(true);
         fixture.etcd
@@ -95,6 +96,13 @@ class UnusualMemberSimulationTest {
         SimulatedHost host = SimulatedHost.createSpare(scheduler, fixture.etcd, settings);
         host.unit().startManually();
         fixture.settle();
+        return host;
+    }
+
+    /** An operator has added a permanent learner. The learner is restarted and then loses its data. */
+    static void learnerScenario(Scheduler scheduler) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, 3);
+        SimulatedHost host = addLearner(scheduler, fixture);
 
         OperationRequest restart =
                 RepairFixture.overriding(GateId.NO_LEARNER_JOINING, OperationRequest.of(OperationKind.RESTART));
@@ -111,5 +119,17 @@ class UnusualMemberSimulationTest {
     @Test
     void learner_isRestartedAndRecoveredAsLearner() {
         Scheduler.runMany(1, UnusualMemberSimulationTest::learnerScenario);
+    }
+
+    @Test
+    void guard_learnerReboots_doesNotDelayVoter() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = new RepairFixture(scheduler, 3);
+            SimulatedHost learner = addLearner(scheduler, fixture);
+            SimulatedHost voter = fixture.hosts.get(0);
+
+            assertEquals(Decision.PROCEED, SimulatedGuard.ask(learner, new GuardRequest(Job.REBOOT, false)), "learner");
+            assertEquals(Decision.PROCEED, SimulatedGuard.ask(voter, new GuardRequest(Job.RESTART, false)), "voter");
+        });
     }
 }
