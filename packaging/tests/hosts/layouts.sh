@@ -56,7 +56,7 @@ scenario_volume_missing_then_replaced() {
     assert on_host "$victim" sh -c 'systemctl stop etcd && umount "$1" && ! systemctl start etcd 2>/dev/null' sh "$volume" &&
         assert exits_with 1 ctl "$victim" diagnose && assert output_contains "mount $volume &&" && assert output_lacks 'ctl recover' &&
         assert exits_with 1 on_host "$victim" grep /srv/old "/proc/$pid/mountinfo" &&
-        assert exits_with 3 ctl "$victim" start && assert exits_with 3 on_host "$victim" etcd-agent --check-start &&
+        assert exits_with 3 ctl "$victim" start && assert exits_with 78 on_host "$victim" etcd-agent --check-start &&
         assert exits_with 3 ctl "$victim" recover --yes && assert output_contains 'which is not mounted' || return 1
 
     assert on_host "$victim" mount --bind /srv/old "$volume" && assert exits_with 1 ctl "$victim" diagnose &&
