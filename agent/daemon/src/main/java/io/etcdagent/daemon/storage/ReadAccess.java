@@ -13,6 +13,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 public final class ReadAccess {
 
     private static final int GROUP_OR_WORLD_WRITABLE = 0022;
+    private static final String GRANT = "To grant access, install the acl package and run: setfacl -m u:";
 
     private ReadAccess() {}
 
@@ -36,13 +37,12 @@ public final class ReadAccess {
             }
             if (!Files.isExecutable(directory)) {
                 return "permission denied for user " + user + " on directory " + directory + " ("
-                        + describeOwnership(directory) + "). To grant access, run: setfacl -m u:" + user + ":x "
-                        + ShellWords.quote(directory);
+                        + describeOwnership(directory) + "). " + GRANT + user + ":x " + ShellWords.quote(directory);
             }
             directory = directory.resolve(name);
         }
-        return "permission denied for user " + user + " (" + describeOwnership(absolute)
-                + "). To grant access, run: setfacl -m u:" + user + ":r " + ShellWords.quote(absolute);
+        return "permission denied for user " + user + " (" + describeOwnership(absolute) + "). " + GRANT + user
+                + ":r " + ShellWords.quote(absolute);
     }
 
     private static boolean isControlledByRoot(Path directory) {

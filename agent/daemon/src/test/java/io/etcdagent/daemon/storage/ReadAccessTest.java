@@ -16,7 +16,7 @@ class ReadAccessTest {
     @Test
     void describeDenial_includesUserOwnerModeAndRemedy() {
         assertEquals(
-                "permission denied for user etcd (owner root:root, mode rw-r--r--). To grant access, run: setfacl -m u:etcd:r /etc/passwd",
+                "permission denied for user etcd (owner root:root, mode rw-r--r--). To grant access, install the acl package and run: setfacl -m u:etcd:r /etc/passwd",
                 ReadAccess.describeDenial(Path.of("/etc/passwd"), "etcd"));
     }
 
