@@ -33,6 +33,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** The preflight for an etcd that runs on this host. Thread-safe. */
 public final class HostPreflight implements Preflight {
@@ -61,6 +62,7 @@ public final class HostPreflight implements Preflight {
     private final EtcdValidator validator;
     private final CertificateCheck certificateCheck;
     private final DataCheck dataCheck;
+    private @Nullable NextStart lastDefinition;
 
     /**
      * Creates the preflight without performing any I/O.
@@ -100,6 +102,7 @@ public final class HostPreflight implements Preflight {
         Optional<PreflightReport.PeerSettings> peerSettings = Optional.empty();
         try {
             NextStart nextStart = reader.read();
+            lastDefinition = nextStart;
             findings.addAll(checkUnit(nextStart));
             findings.addAll(ForceNewClusterCheck.check(nextStart));
             findings.addAll(dataCheck.check(nextStart, cluster));
@@ -117,6 +120,11 @@ public final class HostPreflight implements Preflight {
                             ? new PreflightFinding(
                                     Kind.NOT_CHECKED, "Cannot check etcd's next start: " + e.getMessage() + ".", remedy)
                             : new PreflightFinding(Kind.SETTINGS_REJECTED, e.getMessage() + ".", remedy));
+            if (e.kind() == UnitException.Kind.OTHER && lastDefinition != null) {
+                // A held-down start is retried, so a single timeout of systemd would otherwise let it through.
+                findings.addAll(ForceNewClusterCheck.check(lastDefinition));
+                findings.addAll(dataCheck.check(lastDefinition, cluster));
+            }
         }
         findings.addAll(checkNotRebuilt(cluster));
         return new PreflightReport(findings, peerSettings);

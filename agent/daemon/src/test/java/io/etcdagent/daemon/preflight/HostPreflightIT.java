@@ -244,6 +244,28 @@ final class HostPreflightIT {
     }
 
     @Test
+    void check_systemctlFails_checksDataAtLastKnownPath() throws IOException {
+        Path link = Files.createSymbolicLink(directory.resolve("link"), member.dataDirectory());
+        variables.put("ETCD_DATA_DIR", link.toString());
+        assertFindings();
+
+        Commands.writeScript(directory.resolve("systemctl"), "exit 1");
+        assertFindings(NOT_CHECKED);
+
+        Files.delete(link);
+        assertFindings(NO_DATA, NOT_CHECKED);
+    }
+
+    @Test
+    void check_systemctlFails_remembersForceNewCluster() throws IOException {
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
+        assertFindings(FORCE_NEW_CLUSTER);
+
+        Commands.writeScript(directory.resolve("systemctl"), "exit 1");
+        assertFindings(FORCE_NEW_CLUSTER, NOT_CHECKED);
+    }
+
+    @Test
     void check_leavesDataDirLogFileAndSocketUntouched() throws IOException {
         Path socket = Files.createFile(directory.resolve("localhost:2379"));
         variables.remove("ETCD_DATA_DIR");
