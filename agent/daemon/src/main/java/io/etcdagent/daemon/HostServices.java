@@ -141,10 +141,8 @@ final class HostServices implements AgentCore.Extension {
                 state.directory(),
                 time);
         preflightMonitor = new PreflightMonitor(
-                () -> {
-                    configTracker.current().member().ifPresent(this::rememberVolumes);
-                    return runPreflight();
-                },
+                () -> configTracker.current().member().ifPresent(this::rememberVolumes),
+                this::runPreflight,
                 pendingRestart::check,
                 cluster::latestView,
                 time);

@@ -36,6 +36,7 @@ public final class PreflightMonitor implements AutoCloseable {
     /** Bounds the memory used by pending requests while a check hangs. */
     private static final int MAX_PENDING_REFRESHES = 100;
 
+    private final Runnable rememberVolumes;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Supplier<ClusterView> cluster;
@@ -54,10 +55,12 @@ public final class PreflightMonitor implements AutoCloseable {
     private boolean firstPoll = true;
 
     public PreflightMonitor(
+            Runnable rememberVolumes,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Supplier<ClusterView> cluster,
             Time time) {
+        this.rememberVolumes = rememberVolumes;
         this.pendingRestart = pendingRestart;
         this.preflight = preflight;
         this.cluster = cluster;
@@ -71,6 +74,8 @@ public final class PreflightMonitor implements AutoCloseable {
 
     private Duration poll() {
         List<Time.Signal> requests = pendingRefreshes.getAndSet(List.of());
+        // Not delayed, because a reboot often follows the move to a new volume.
+        rememberVolumes.run();
         boolean skip = firstPoll && requests.isEmpty();
         firstPoll = false;
         if (skip) {

@@ -41,8 +41,8 @@ public final class ReadAccess {
             }
             directory = directory.resolve(name);
         }
-        return "permission denied for user " + user + " (" + describeOwnership(absolute) + "). " + GRANT + user
-                + ":r " + ShellWords.quote(absolute);
+        return "permission denied for user " + user + " (" + describeOwnership(absolute) + "). " + GRANT + user + ":r "
+                + ShellWords.quote(absolute);
     }
 
     private static boolean isControlledByRoot(Path directory) {
