@@ -65,8 +65,12 @@ scenario_replaced_binary_cannot_reach_root() {
         assert add_drop_in host1 etcd.service '[Service]' ExecStart= 'ExecStart=/var/lib/etcd/etcd /usr/local/probe.pl' &&
         assert as_root systemctl stop etcd-agent || return 1
     run_in_terminal nsenter -t "$(host_init_pid host1)" -a /usr/sbin/etcd-agent --check-config
+    # A binary that etcd's user can replace is not run at all. Root's binary runs as that user, without the terminal.
+    assert exits_with 1 as_root sh -c 'cat /var/lib/etcd/probe-*' && assert as_root cp /usr/bin/perl /opt/etcd &&
+        assert add_drop_in host1 etcd.service '[Service]' ExecStart= 'ExecStart=/opt/etcd /usr/local/probe.pl' || return 1
+    run_in_terminal nsenter -t "$(host_init_pid host1)" -a /usr/sbin/etcd-agent --check-config
     assert as_root test ! -e /var/lib/etcd/probe-0 && assert exits_with 0 as_root sh -c 'cat /var/lib/etcd/probe-*' && assert output_contains detached &&
-        assert as_root sh -c 'rm /var/lib/etcd/etcd /var/lib/etcd/probe-*' && remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd-agent
+        assert as_root sh -c 'rm /opt/etcd /var/lib/etcd/etcd /var/lib/etcd/probe-*' && remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd-agent
 }
 
 run_in_terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$@" </dev/null >/dev/null; }
