@@ -123,13 +123,17 @@ final class RecoverGateCheck implements OperationGates {
         try {
             while (hasLocalFailure(gates) && !deadline.isExpired()) {
                 UnitState before = localEtcd.unit().state();
-                if (!before.isInRestartLoop()) {
+                // systemd may have given up during the last evaluation, which then overlapped the final invocation.
+                boolean loopEnded = before.isDown() && before.restarts() > 0;
+                if (!before.isInRestartLoop() && !loopEnded) {
                     break;
                 }
                 run.sleep(POLL_INTERVAL);
                 failureCause = cachedCause;
                 gates = evaluateOnce(run, claim, recordWritten);
-                if (before.isAutoRestarting() && before.equals(localEtcd.unit().state())) {
+                if (loopEnded
+                        || (before.isAutoRestarting()
+                                && before.equals(localEtcd.unit().state()))) {
                     break;
                 }
             }
