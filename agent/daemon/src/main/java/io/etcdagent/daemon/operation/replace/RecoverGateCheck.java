@@ -102,7 +102,14 @@ final class RecoverGateCheck implements OperationGates {
     public List<GateView> failedGates(OperationRequest request) {
         List<GateView> failedGates = Gate.failed(dryRun(request));
         try {
-            return hasLocalFailure(failedGates) && localEtcd.unit().state().isInRestartLoop() ? List.of() : failedGates;
+            if (!hasLocalFailure(failedGates)) {
+                return failedGates;
+            }
+            UnitState state = localEtcd.unit().state();
+            if (hasRestartLoopEnded(state)) {
+                return Gate.failed(dryRun(request));
+            }
+            return state.isInRestartLoop() ? List.of() : failedGates;
         } catch (UnitException ignored) {
             return failedGates;
         }
@@ -123,8 +130,7 @@ final class RecoverGateCheck implements OperationGates {
         try {
             while (hasLocalFailure(gates) && !deadline.isExpired()) {
                 UnitState before = localEtcd.unit().state();
-                // systemd may have given up during the last evaluation, which then overlapped the final invocation.
-                boolean loopEnded = before.isDown() && before.restarts() > 0;
+                boolean loopEnded = hasRestartLoopEnded(before);
                 if (!before.isInRestartLoop() && !loopEnded) {
                     break;
                 }
@@ -143,6 +149,11 @@ final class RecoverGateCheck implements OperationGates {
             Thread.currentThread().interrupt();
         }
         return gates;
+    }
+
+    /** If systemd has only just given up, the last evaluation may have overlapped the final invocation. */
+    private static boolean hasRestartLoopEnded(UnitState state) {
+        return state.isDown() && state.restarts() > 0;
     }
 
     private static boolean hasLocalFailure(List<GateView> gates) {
