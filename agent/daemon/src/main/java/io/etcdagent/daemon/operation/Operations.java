@@ -367,7 +367,10 @@ public final class Operations implements AutoCloseable {
                 || (pendingWork instanceof PendingWork.Maintenance
                         && localEtcd.node().isEmpty());
         boolean ready = pendingWorkChecked && !memberUnknown && !isFinishedCleanup(pendingWork);
-        return ready || closed || readyDeadline.isExpired();
+        // However long etcd took to respond, the next pass of crash recovery will notice that it has.
+        boolean outdated = pendingWork instanceof PendingWork.MemberUnknown
+                && localEtcd.node().isPresent();
+        return ready || closed || (readyDeadline.isExpired() && !outdated);
     }
 
     private static boolean isFinishedCleanup(PendingWork pending) {
