@@ -86,6 +86,9 @@ public final class Guard {
      */
     private record Refusal(Notice notice, Optional<String> invocationId, Deadline expiry) {}
 
+    /** When a disruption record was first seen. Its own timestamp is from another host's clock. */
+    private record FirstSeen(long createRevision, long nanos) {}
+
     private final LocalEtcd localEtcd;
     private final HealthMonitor health;
     private final Coordination coordination;
@@ -97,8 +100,7 @@ public final class Guard {
     /** When each member was first seen down, in monotonic nanoseconds. */
     private volatile Map<MemberId, Long> downSince = Map.of();
 
-    /** When the disruption record was first seen, by its token. The record's own timestamp is from another clock. */
-    private volatile Map<Long, Long> recordSince = Map.of();
+    private volatile FirstSeen recordSeen = new FirstSeen(0, 0);
 
     public Guard(
             LocalEtcd localEtcd, HealthMonitor health, Coordination coordination, Operations operations, Time time) {
@@ -119,8 +121,8 @@ public final class Guard {
                 .forEach(id -> down.put(id, downSince.getOrDefault(id, checkStart)));
         downSince = down;
         if (record instanceof CachedDisruption.State.Present present
-                && !recordSince.containsKey(present.stored().token())) {
-            recordSince = Map.of(present.stored().token(), time.nanos());
+                && present.stored().token() != recordSeen.createRevision()) {
+            recordSeen = new FirstSeen(present.stored().token(), time.nanos());
         }
         return cluster;
     }
@@ -208,10 +210,11 @@ public final class Guard {
             // Read the lock first, because its holder writes the record before it releases the lock.
             Optional<KeyValue> holder = lock.queue().holder();
             Optional<StoredDisruption> record = coordination.record().read();
+            FirstSeen seen = recordSeen;
             return new LockStatus(
                     record.map(StoredDisruption::disruption).orElse(null),
-                    record.map(stored -> recordSince.get(stored.token()))
-                            .map(since -> Duration.ofNanos(time.nanos() - since))
+                    record.filter(stored -> stored.token() == seen.createRevision())
+                            .map(stored -> Duration.ofNanos(time.nanos() - seen.nanos()))
                             .orElse(Duration.ZERO),
                     holder.flatMap(lock::claimant).orElse(null),
                     holder.filter(key -> record.isEmpty())

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
@@ -37,7 +38,10 @@ final class GuardOperation extends Operation implements OperationGates {
         try {
             // Crash recovery runs on this thread, so it sees the pending job before it could remove the record.
             if (run.isRecordHeldForStop()) {
-                return OperationResult.skipped(success);
+                List<GateView> failed = Gate.failed(dryRun(run.request()));
+                return failed.isEmpty()
+                        ? OperationResult.skipped(success)
+                        : OperationResult.refused(run.request().kind(), failed);
             }
         } catch (CoordinationException | OperationStoreException e) {
             return OperationAbortedException.failed(e).toResult(run.request().kind());
@@ -64,8 +68,10 @@ final class GuardOperation extends Operation implements OperationGates {
 
     @Override
     public List<GateView> dryRun(OperationRequest request) {
-        ClusterView cluster = observer.observeCluster();
-        run.recordBaseline(cluster);
+        return checkQuorum(observer.observeCluster());
+    }
+
+    private List<GateView> checkQuorum(ClusterView cluster) {
         Optional<String> loss = cluster.members().isEmpty()
                 ? Optional.of("Cannot read the member list.")
                 : new GuardPolicy(cluster, run.node().member(), Map.of()).findQuorumLoss(Optional.empty());
@@ -75,6 +81,8 @@ final class GuardOperation extends Operation implements OperationGates {
 
     @Override
     public List<GateView> evaluateUnderLock(OperationRun operation, RestartLock.Claim claim, boolean recordWritten) {
-        return dryRun(operation.request());
+        ClusterView cluster = observer.observeCluster();
+        run.recordBaseline(cluster);
+        return checkQuorum(cluster);
     }
 }
