@@ -94,66 +94,55 @@ final class RecoverGateCheck implements OperationGates {
         return evaluate(request, observation, lockState, recordState, diagnose(observation));
     }
 
-    /**
-     * Returns the failed gates. If the unit is in a restart loop, the decision is deferred to
-     * {@link #evaluateUnderLock}, which can wait for a stable state.
-     */
+    /** Returns the failed gates. If they are inconclusive, {@link #evaluateUnderLock} decides, which can wait. */
     @Override
     public List<GateView> failedGates(OperationRequest request) {
-        List<GateView> failedGates = Gate.failed(dryRun(request));
-        try {
-            if (!hasLocalFailure(failedGates)) {
-                return failedGates;
-            }
-            UnitState state = localEtcd.unit().state();
-            if (hasRestartLoopEnded(state)) {
-                return Gate.failed(dryRun(request));
-            }
-            return state.isInRestartLoop() ? List.of() : failedGates;
-        } catch (UnitException ignored) {
-            return failedGates;
-        }
+        Optional<UnitState> before = readUnit();
+        List<GateView> gates = dryRun(request);
+        return isInconclusive(gates, before) ? List.of() : Gate.failed(gates);
     }
 
-    /**
-     * {@inheritDoc}
-     *
-     * <p>In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that
-     * overlaps such an invocation sees a live member or changed files, so the evaluation is repeated while etcd is not
-     * running.
-     */
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         FailureCause cachedCause = failureCause;
-        List<GateView> gates = evaluateOnce(run, claim, recordWritten);
         Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
-        try {
-            while (hasLocalFailure(gates) && !deadline.isExpired()) {
-                UnitState before = localEtcd.unit().state();
-                boolean loopEnded = hasRestartLoopEnded(before);
-                if (!before.isInRestartLoop() && !loopEnded) {
-                    break;
-                }
-                run.sleep(POLL_INTERVAL);
-                failureCause = cachedCause;
-                gates = evaluateOnce(run, claim, recordWritten);
-                if (loopEnded
-                        || (before.isAutoRestarting()
-                                && before.equals(localEtcd.unit().state()))) {
-                    break;
-                }
+        while (true) {
+            Optional<UnitState> before = readUnit();
+            List<GateView> gates = evaluateOnce(run, claim, recordWritten);
+            if (deadline.isExpired() || !isInconclusive(gates, before)) {
+                return gates;
             }
-        } catch (UnitException ignored) {
-            // Return the failed gates, which cause the recovery to be refused.
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+            try {
+                run.sleep(POLL_INTERVAL);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                return gates;
+            }
+            failureCause = cachedCause;
         }
-        return gates;
     }
 
-    /** If systemd has only just given up, the last evaluation may have overlapped the final invocation. */
-    private static boolean hasRestartLoopEnded(UnitState state) {
-        return state.isDown() && state.restarts() > 0;
+    /**
+     * In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that overlaps
+     * such an invocation sees a live member or changed files.
+     *
+     * @param before the state of the unit before the evaluation
+     */
+    private boolean isInconclusive(List<GateView> gates, Optional<UnitState> before) {
+        return hasLocalFailure(gates)
+                && readUnit()
+                        .filter(after -> !before.equals(Optional.of(after))
+                                || (after.isInRestartLoop() && !after.isAutoRestarting()))
+                        .isPresent();
+    }
+
+    private Optional<UnitState> readUnit() {
+        try {
+            return Optional.of(localEtcd.unit().state());
+        } catch (UnitException ignored) {
+            // The gates report this error.
+            return Optional.empty();
+        }
     }
 
     private static boolean hasLocalFailure(List<GateView> gates) {
