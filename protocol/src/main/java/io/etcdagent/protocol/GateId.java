@@ -44,23 +44,20 @@ public enum GateId implements WireEnum {
     MEMBER_DEAD,
     ETCD_BINARY,
     DATA_DIRECTORY,
-    DATA_UNUSABLE,
 
     // Before a join
     NOT_A_MEMBER,
-    NO_CLIENT_DATA,
     CAN_ADD_LEARNER,
     UNIQUE_MEMBER,
     PEER_CONNECTIVITY,
 
     // Before a rebuild
     NO_QUORUM,
-    MEMBERS_LOST,
     DATA_SOURCE,
     INTACT_DATA,
-    WAL_APPLIED,
-    LATEST_DATA,
-    CONFIRMED,
+
+    // Before data is given up
+    LOSS_ACCEPTED,
 
     // Before a member is removed or updated
     HOST_LOST,

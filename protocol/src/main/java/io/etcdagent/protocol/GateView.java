@@ -16,6 +16,8 @@ import org.jspecify.annotations.Nullable;
  * @param overridden whether the gate passed only because an operator overrode it
  * @param retryWith the option to add to the command so that this gate passes, or null if none is recommended
  * @param causedBy the name of another failed gate that fully explains this failure, or null
+ * @param loss the members whose data is given up, which the request must name in {@code acceptLoss}, or null if there
+ *     are none
  */
 @Json
 public record GateView(
@@ -27,12 +29,13 @@ public record GateView(
         List<NextStep> next,
         boolean overridden,
         @Nullable RetryOption retryWith,
-        @Nullable String causedBy) {
+        @Nullable String causedBy,
+        @Nullable List<String> loss) {
 
     /** Creates a result without next steps, a retry option or a cause. */
     public GateView(
             GateId id, boolean hard, boolean passed, String evidence, @Nullable String remedy, boolean overridden) {
-        this(id.wireName(), hard, passed, evidence, remedy, List.of(), overridden, null, null);
+        this(id.wireName(), hard, passed, evidence, remedy, List.of(), overridden, null, null, null);
     }
 
     /** Returns the result of a hard gate that passed. */
@@ -42,23 +45,27 @@ public record GateView(
 
     /** Returns the result of a hard gate that failed. */
     public static GateView fail(GateId id, String evidence, NextStep... next) {
-        return new GateView(id.wireName(), true, false, evidence, null, List.of(next), false, null, null);
+        return new GateView(id.wireName(), true, false, evidence, null, List.of(next), false, null, null, null);
     }
 
     public GateView withRemedy(String advice) {
-        return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy);
+        return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy, loss);
     }
 
     public GateView withNext(List<NextStep> steps) {
-        return new GateView(name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy);
+        return new GateView(name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy, loss);
     }
 
     public GateView withCause(GateId cause) {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName());
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName(), loss);
     }
 
     public GateView withoutCause() {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, null);
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, null, loss);
+    }
+
+    public GateView withLoss(List<String> members) {
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, members);
     }
 
     public boolean is(GateId id) {

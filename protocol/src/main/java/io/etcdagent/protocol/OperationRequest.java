@@ -18,11 +18,12 @@ import org.jspecify.annotations.Nullable;
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
- * @param cluster for a rebuild, the cluster token or ID as confirmation; for a join, the expected cluster ID in hexadecimal
+ * @param cluster the expected ID of the cluster to join, in hexadecimal
  * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
  * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace
  * @param endpoint the client URL of a voter of the cluster to join
  * @param targetVersion the etcd version to install, which is passed to the hook as its argument
+ * @param acceptLoss the names of the members whose data the operator gives up. See {@link GateView#loss}
  */
 @Json
 public record OperationRequest(
@@ -39,7 +40,8 @@ public record OperationRequest(
         @Nullable String backup,
         @Nullable String member,
         @Nullable String endpoint,
-        @Nullable String targetVersion) {
+        @Nullable String targetVersion,
+        @Nullable List<String> acceptLoss) {
 
     /** The hook that reboots the host. */
     public static final String REBOOT = "reboot";
@@ -113,6 +115,10 @@ public record OperationRequest(
         return copy(builder -> builder.targetVersion = value);
     }
 
+    public OperationRequest withAcceptLoss(@Nullable List<String> value) {
+        return copy(builder -> builder.acceptLoss = value);
+    }
+
     private OperationRequest copy(Consumer<Builder> change) {
         Builder builder = Builder.from(this);
         change.accept(builder);
@@ -135,6 +141,7 @@ public record OperationRequest(
         private @Nullable String member;
         private @Nullable String endpoint;
         private @Nullable String targetVersion;
+        private @Nullable List<String> acceptLoss;
 
         Builder(OperationKind kind) {
             this.kind = kind;
@@ -155,6 +162,7 @@ public record OperationRequest(
             builder.member = request.member;
             builder.endpoint = request.endpoint;
             builder.targetVersion = request.targetVersion;
+            builder.acceptLoss = request.acceptLoss;
             return builder;
         }
 
@@ -173,7 +181,8 @@ public record OperationRequest(
                     backup,
                     member,
                     endpoint,
-                    targetVersion);
+                    targetVersion,
+                    acceptLoss);
         }
     }
 }

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 class FollowUpCommandTest extends CtlFixture {
 
     private static GateView failedGate(String name, @Nullable RetryOption retry) {
-        return new GateView(name, false, false, "Evidence.", "Remedy", List.of(), false, retry, null);
+        return new GateView(name, false, false, "Evidence.", "Remedy", List.of(), false, retry, null, null);
     }
 
     private static Script operationResponse(OperationState state, GateView... gates) {
@@ -98,7 +98,7 @@ class FollowUpCommandTest extends CtlFixture {
                 List.of(),
                 false,
                 new RetryOption("--confirm", "1f"),
-                null);
+                null, null);
 
         assertEquals(
                 OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withCluster("1f"),

@@ -108,7 +108,7 @@ class SimulatedCommandsTest extends CtlFixture {
                 List.of(),
                 false,
                 RetryOption.override(GateId.HOST_LOST),
-                null);
+                null, null);
         startRefusingAgent(gate);
         String line = "etcd-agentctl remove 1f --yes";
 

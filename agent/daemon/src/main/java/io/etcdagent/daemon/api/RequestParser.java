@@ -40,6 +40,7 @@ final class RequestParser {
     /** The placeholder for the reason in the help text and the man pages. */
     private static final String REASON_PLACEHOLDER = "TEXT";
 
+    private static final int MAX_NAMES = 64;
     private static final double MAX_SETTLE_SECONDS = (double) FieldRules.MAX_SETTLE_TIME.toSeconds();
 
     private RequestParser() {}
@@ -61,9 +62,14 @@ final class RequestParser {
         require(
                 operation.kind() == OperationKind.REBUILD || operation.backup() == null,
                 "\"backup\" is only valid for rebuild.");
+        require(isJoin || operation.cluster() == null, "\"cluster\" is only valid for join.");
+        checkAcceptLoss(operation.acceptLoss());
         require(
-                operation.kind() == OperationKind.REBUILD || isJoin || operation.cluster() == null,
-                "\"cluster\" is only valid for rebuild and join.");
+                operation.acceptLoss() == null
+                        || isJoin
+                        || operation.kind() == OperationKind.RECOVER
+                        || operation.kind() == OperationKind.REBUILD,
+                "\"acceptLoss\" is only valid for recover, join and rebuild.");
         String endpoint = operation.endpoint();
         require(isJoin == (endpoint != null), "\"endpoint\" is required for join, and only valid for join.");
         require(
@@ -143,7 +149,7 @@ final class RequestParser {
     static AcceptRollbackRequest parseAcceptRollback(Request request) throws ApiException {
         AcceptRollbackRequest body = read(request, AcceptRollbackRequest.class);
         checkReason(body.reason());
-        require(!body.reason().isBlank(), "\"reason\" must not be blank.");
+        checkAcceptLoss(body.acceptLoss());
         return body;
     }
 
@@ -179,6 +185,12 @@ final class RequestParser {
         require(
                 FieldRules.isReason(reason),
                 "\"reason\" must be one line of at most " + FieldRules.MAX_REASON_LENGTH + " characters.");
+    }
+
+    private static void checkAcceptLoss(@Nullable List<String> names) throws ApiException {
+        require(
+                names == null || (names.size() <= MAX_NAMES && names.stream().allMatch(FieldRules::isReason)),
+                "\"acceptLoss\" must be a list of member names.");
     }
 
     private static void checkHook(@Nullable String hook) throws ApiException {

@@ -64,6 +64,6 @@ record GateResult(
                 nextSteps,
                 overridden,
                 overridden ? null : retry,
-                overridden || cause == null ? null : cause.wireName());
+                overridden || cause == null ? null : cause.wireName(), null);
     }
 }

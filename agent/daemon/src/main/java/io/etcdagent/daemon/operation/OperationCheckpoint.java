@@ -28,6 +28,7 @@ import org.jspecify.annotations.Nullable;
  * @param previousInvocationId the invocation of etcd that is to be stopped, if any
  * @param bootId the boot during which the operation started, if known
  * @param overrides the soft gates that the request overrides
+ * @param acceptLoss the members whose data the request gives up
  * @param hook the hook to run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
  * @param join the plan of a join
@@ -50,6 +51,7 @@ public record OperationCheckpoint(
         @Nullable String bootId,
         long settleMillis,
         List<String> overrides,
+        @Nullable List<String> acceptLoss,
         @Nullable String hook,
         String reason,
         String requestedBy,
@@ -109,6 +111,7 @@ public record OperationCheckpoint(
                 bootId,
                 OperationRequest.settleTime(request.settleSeconds()).toMillis(),
                 Objects.requireNonNullElse(request.overrides(), List.of()),
+                request.acceptLoss(),
                 request.hook(),
                 Objects.requireNonNullElse(request.reason(), "").strip(),
                 requestedBy,
@@ -289,6 +292,7 @@ public record OperationCheckpoint(
                     source.bootId,
                     source.settleMillis,
                     source.overrides,
+                    source.acceptLoss,
                     source.hook,
                     source.reason,
                     source.requestedBy,

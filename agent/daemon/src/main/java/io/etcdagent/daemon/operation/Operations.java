@@ -694,7 +694,9 @@ public final class Operations implements AutoCloseable {
         if (existing == null || existing.operation() == null) {
             events.subscribe(listenerFactory.apply(checkpoint.kind()));
         }
-        OperationRequest request = OperationRequest.of(checkpoint.kind()).withOverrides(checkpoint.overrides());
+        OperationRequest request = OperationRequest.of(checkpoint.kind())
+                .withOverrides(checkpoint.overrides())
+                .withAcceptLoss(checkpoint.acceptLoss());
         Operation operation = createOperation(checkpoint.kind(), checkpoint, request, Duration.ZERO, node, events);
         TrackedOperation resumed = new TrackedOperation(events, existing == null ? null : existing.key(), operation);
         setCurrent(resumed);

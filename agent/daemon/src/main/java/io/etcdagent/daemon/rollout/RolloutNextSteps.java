@@ -67,7 +67,7 @@ final class RolloutNextSteps {
                         sanitizeSteps(gate.next()),
                         gate.overridden(),
                         /* retryWith= */ null,
-                        gate.causedBy()))
+                        gate.causedBy(), null))
                 .toList();
     }
 
