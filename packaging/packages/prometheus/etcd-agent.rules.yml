@@ -90,7 +90,7 @@ groups:
 
       - alert: EtcdNodeUnavailable
         expr: >-
-          etcd_agent_node_verdict{verdict="unavailable"} == 1
+          etcd_agent_node_verdict{verdict=~"unavailable|unknown"} == 1
           unless on (job, instance) etcd_agent_pending_work{state="maintenance"} == 1
           unless on (job, instance) etcd_agent:node_in_outage
           unless on (job, instance) (etcd_agent:node_info
@@ -99,7 +99,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The etcd member on {{ $labels.instance }} is unavailable"
-          description: "The member is down, was removed, has the wrong data, or cannot serve linearizable reads. It was not stopped for maintenance."
+          description: "The member is down, was removed, has the wrong data, cannot serve linearizable reads, or rejects its agent. It was not stopped for maintenance."
           command: "etcd-agentctl health; etcd-agentctl diagnose"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
 

@@ -85,7 +85,7 @@ paths:
               schema: { $ref: "#/components/schemas/HealthReport" }
         "503":
           description: |
-            The node or the cluster is unavailable. The body is a health report, or a problem if the agent is
+            The node or the cluster is unavailable or unknown. The body is a health report, or a problem if the agent is
             overloaded.
           content:
             application/json:
@@ -109,7 +109,7 @@ paths:
       operationId: readyz
       x-role: observe
       summary: Readiness probe
-      description: Returns not-ready (503) if the node or the cluster is unavailable, or if the health report is stale.
+      description: Returns not-ready (503) if the node or the cluster is unavailable or unknown, or if the health report is stale.
       responses:
         "200": { $ref: "#/components/responses/Ok" }
         default: { $ref: "#/components/responses/Problem" }
@@ -985,9 +985,10 @@ components:
       description: |
         - healthy: all checks passed.
         - degraded: working, but with the problems listed in the reasons.
+        - unknown: the agent cannot query etcd, which may be serving other clients.
         - unavailable: not working. For a cluster, this means that there is no quorum.
       type: string
-      x-extensible-enum: [healthy, degraded, unavailable]
+      x-extensible-enum: [healthy, degraded, unknown, unavailable]
 
     MemberVerdict:
       description: |
@@ -1290,7 +1291,7 @@ components:
 
     DiagnosisReport:
       type: object
-      required: [memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt]
+      required: [memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt, next]
       properties:
         memberId: { type: string, description: Empty until the member has responded once. }
         memberName: { type: string }
@@ -1314,6 +1315,18 @@ components:
           description: The checks that could not be performed, each with its reason.
           items: { type: string }
         checkedAt: { type: string, format: date-time }
+        action: { $ref: "#/components/schemas/RepairAction" }
+        next:
+          type: array
+          description: The step that performs the action, and its conditional alternatives. A manual fix may precede them.
+          items: { $ref: "#/components/schemas/NextStep" }
+
+    RepairAction:
+      description: What to do next. Ask again afterward, because a repair can take several actions.
+      type: string
+      x-extensible-enum:
+        [none, wait, diagnose, fix-manually, choose-cluster, start, stop, recover, join, rebuild, accept-rollback,
+         remove, clear-alarm, update-peer-url]
 
     FindingView:
       description: A problem with the member, the cluster or the host.
@@ -1329,7 +1342,7 @@ components:
           items: { type: string }
         nextSteps:
           type: array
-          description: The suggested actions.
+          description: The next steps of the report if this is its first finding, and otherwise empty.
           items: { $ref: "#/components/schemas/NextStep" }
         avoid: { type: string, description: Actions to avoid. }
         recovery: { $ref: "#/components/schemas/RecoveryAdvice" }

@@ -13,6 +13,8 @@ import org.jspecify.annotations.Nullable;
  * @param findings the problems found, root cause first
  * @param logTail the last lines of etcd's log, oldest first
  * @param skippedChecks the checks that could not be performed, each with its reason
+ * @param action what to do next; null from agents before 0.2.0
+ * @param next the step that performs the action, and its conditional alternatives
  */
 @Json
 public record DiagnosisReport(
@@ -25,17 +27,12 @@ public record DiagnosisReport(
         List<RuledOutView> ruledOut,
         List<String> logTail,
         List<String> skippedChecks,
-        String checkedAt) {
-
-    /** Returns a copy with the given findings. */
-    public DiagnosisReport withFindings(List<FindingView> newFindings) {
-        return withLogLines(newFindings, ruledOut, logTail);
-    }
+        String checkedAt, @Nullable RepairAction action, List<NextStep> next) {
 
     /** Returns a copy in which the parts that quote etcd's log are replaced. */
     public DiagnosisReport withLogLines(List<FindingView> findings, List<RuledOutView> ruledOut, List<String> logTail) {
         return new DiagnosisReport(
-                memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt);
+                memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt, action, next);
     }
 
     /**
@@ -44,6 +41,7 @@ public record DiagnosisReport(
      * @param id the wire name of a {@link DiagnosisId}, which is stable across versions
      * @param evidence the truncated line from etcd's log, or null if the finding is not based on the log
      * @param reasons the observations that support the diagnosis
+     * @param nextSteps the next steps of the report if this is its first finding, and otherwise empty
      * @param avoid the actions to avoid
      */
     @Json

@@ -162,11 +162,6 @@ public record HealthReport(
         public boolean isDown() {
             return !activeState.equals("active") && !activeState.equals("unknown");
         }
-
-        /** Returns whether etcd has failed, even if systemd is about to restart it. */
-        public boolean hasFailed() {
-            return activeState.equals("failed") || subState.startsWith("auto-restart");
-        }
     }
 
     /** A start or stop of the local etcd that the agent did not cause. */

@@ -34,7 +34,7 @@ enum ExitCode {
     static ExitCode of(Verdict verdict) {
         return switch (verdict) {
             case HEALTHY -> OK;
-            case DEGRADED -> DEGRADED;
+            case DEGRADED, UNKNOWN -> DEGRADED;
             case UNAVAILABLE -> UNAVAILABLE;
         };
     }

@@ -278,7 +278,7 @@ final class HealthCommands {
         Color color = switch (verdict) {
             case HEALTHY -> Color.GREEN;
             case DEGRADED -> Color.YELLOW;
-            case UNAVAILABLE -> Color.RED;
+            case UNKNOWN, UNAVAILABLE -> Color.RED;
         };
         List<String> lines = new ArrayList<>();
         lines.add(subject + " is " + color.apply(verdict.wireName()));

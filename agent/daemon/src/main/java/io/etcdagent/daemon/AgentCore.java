@@ -1,5 +1,8 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
@@ -43,7 +46,6 @@ import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.rollout.UpgradeSteps;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.protocol.DiagnosisReport;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -63,12 +65,13 @@ public final class AgentCore implements AutoCloseable {
     /**
      * Gives recovery, rebuild, maintenance and upgrades access to the local member's data.
      *
-     * @param diagnosis diagnoses the local member from an observation
+     * @param assessor assesses this host from an observation
+     * @param planner returns the plan for the last health check, without blocking
      * @param pendingRestart checks whether etcd has to restart to pick up a change
      * @param highWaterMark returns the highest log position observed in a cluster
      */
     public record DataAccess(
-            Function<HealthObservation, DiagnosisReport> diagnosis,
+            Function<HealthObservation, Assessment> assessor, Function<Intent, List<NextStep>> planner,
             Supplier<PendingRestart> pendingRestart,
             Supplier<List<URI>> listenUrls,
             MemberData memberData,
@@ -136,7 +139,7 @@ public final class AgentCore implements AutoCloseable {
                 data.listenUrls(),
                 () -> host.preflight().check(cluster.latestView()),
                 data.pendingRestart(),
-                data.diagnosis(),
+                data.assessor(), data.planner(),
                 cluster::configuredMember,
                 cluster::localNode);
         observer = cluster.health()::refreshOrUnknown;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.api.DataApi;
 import io.etcdagent.daemon.api.HealthApi;
@@ -12,15 +13,12 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.data.DataReader;
-import io.etcdagent.daemon.diagnosis.AgentActivity;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.PeerUrlChange;
 import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.metrics.AgentMetrics;
 import io.etcdagent.daemon.metrics.EventCounters;
-import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
@@ -47,6 +45,7 @@ public final class AgentServices {
     private final Optional<ClientTls> tls;
     private final Supplier<Optional<String>> listenerError;
     private final ClusterServices cluster;
+    private final HostServices services;
     private final AgentCore core;
     private final SelfRestart selfRestart;
     private final AgentApi api;
@@ -84,8 +83,7 @@ public final class AgentServices {
                 host.identity().host(),
                 time);
         cluster = new ClusterServices(coreConfig, host, state, rollbacks::lossesIn, counters);
-        HostServices services =
-                new HostServices(configTracker, platform, host, state, cluster, rollbacks, tls, backupHooks);
+        services = new HostServices(configTracker, platform, host, state, cluster, rollbacks, tls, backupHooks);
         core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);
 
         selfRestart = new SelfRestart(configTracker, () -> supervised && !isOperationRunning());
@@ -104,7 +102,7 @@ public final class AgentServices {
                 core.gates(),
                 core.guard(),
                 cluster::localNode,
-                () -> services.diagnose(activityOf(core.operations())),
+                () -> services.diagnose(core.operations().intent()),
                 this::localProblems,
                 services::describeInvalidValues,
                 time);
@@ -119,7 +117,7 @@ public final class AgentServices {
                 core.operations(),
                 core.rollouts(),
                 services.backups());
-        api = createApi(healthApi, metrics, services, rollbacks, counters);
+        api = createApi(healthApi, metrics, rollbacks, counters);
     }
 
     public ClusterServices cluster() {
@@ -128,6 +126,11 @@ public final class AgentServices {
 
     public AgentCore core() {
         return core;
+    }
+
+    /** Returns the assessment on which a diagnosis would be based now. Blocks as long as a diagnosis. */
+    public Assessment assess() {
+        return services.assess(cluster.health().refreshOrUnknown(), core.operations().intent());
     }
 
     public AgentApi api() {
@@ -146,7 +149,6 @@ public final class AgentServices {
     private AgentApi createApi(
             HealthApi healthApi,
             AgentMetrics metrics,
-            HostServices services,
             RollbackDetector rollbacks,
             EventCounters counters) {
         return new AgentApi(
@@ -174,16 +176,6 @@ public final class AgentServices {
                 services.backups()::view,
                 services.backups()::submit,
                 metrics::render);
-    }
-
-    private static AgentActivity activityOf(Operations operations) {
-        if (operations.current().isPresent()) {
-            return AgentActivity.OPERATION;
-        }
-        PendingWork pending = operations.pendingWork();
-        return pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance
-                ? AgentActivity.IDLE
-                : AgentActivity.CRASH_RECOVERY;
     }
 
     private void refreshSettings(UnitState unit, boolean onDemand) {
@@ -223,7 +215,7 @@ public final class AgentServices {
                         listenerError.get())
                 .flatMap(Optional::stream);
         Stream<Notice> peerUrlProblem = findOutdatedPeerUrl().stream()
-                .map(change -> Notice.of(change.describe()).withNext(PeerUrlChange.NEXT_STEPS));
+                .map(change -> Notice.of(change.describe()));
         return Stream.concat(problems.map(Notice::of), peerUrlProblem).toList();
     }
 

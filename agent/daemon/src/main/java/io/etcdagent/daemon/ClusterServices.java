@@ -20,7 +20,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.rollout.ClusterKey;

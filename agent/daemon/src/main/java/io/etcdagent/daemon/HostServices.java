@@ -1,5 +1,14 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.advice.RepairPlanner;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.cluster.Quorum;
+import io.etcdagent.daemon.diagnosis.Context;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.backup.Backups;
@@ -16,10 +25,8 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.coordination.InvalidValueScanner;
-import io.etcdagent.daemon.diagnosis.AgentActivity;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
-import io.etcdagent.daemon.diagnosis.PreflightDiagnosis;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -67,6 +74,7 @@ final class HostServices implements AgentCore.Extension {
     private final NodeMonitor nodeMonitor;
     private final PendingRestartCheck pendingRestart;
     private final PreflightMonitor preflightMonitor;
+    private final RestoredData restoredData;
     private final Diagnostics diagnostics;
     private final DiskSpaceReports diskSpace;
     private final InvalidValueScanner invalidValues;
@@ -146,10 +154,14 @@ final class HostServices implements AgentCore.Extension {
                 pendingRestart::check,
                 cluster::latestView,
                 time);
+        restoredData = new RestoredData(
+                        config.member(),
+                        config.backups().directory(),
+                        platform.etcdSearchPath(),
+                        platform.processLauncher());
         diagnostics = new Diagnostics(
                 host.identity(),
                 host.unit(),
-                health::refreshOrUnknown,
                 () -> platform.discover(config.unit()).member().or(config::member),
                 state.operationStore()::lastOperation,
                 new DiskReader(LockTable.system(), nanoClock),
@@ -219,18 +231,14 @@ final class HostServices implements AgentCore.Extension {
 
     AgentCore.DataAccess newDataAccess() {
         return new AgentCore.DataAccess(
-                diagnostics::diagnose,
+                observation -> assess(observation, Intent.OPERATING), this::nextSteps,
                 pendingRestart::check,
                 this::listenUrls,
                 new MemberData(dataDirectory(), state.directory()),
                 new StagingEtcd(
                         () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),
                 new PeerCheck(config.member(), platform.network(), host.time()),
-                new RestoredData(
-                        config.member(),
-                        config.backups().directory(),
-                        platform.etcdSearchPath(),
-                        platform.processLauncher()),
+                restoredData,
                 otherClusters,
                 rollbacks::highWaterMark,
                 new StorageLimits(
@@ -239,11 +247,41 @@ final class HostServices implements AgentCore.Extension {
                 backups);
     }
 
-    /** Diagnoses the local member, including preflight findings for its next start. */
-    DiagnosisReport diagnose(AgentActivity activity) {
+    DiagnosisReport diagnose(Intent intent) {
         AtomicReference<DiagnosisReport> report = new AtomicReference<>();
-        diagnosisMutex.run(() -> report.set(PreflightDiagnosis.merge(diagnostics.diagnose(activity), runPreflight())));
+        diagnosisMutex.run(() -> {
+            HealthObservation observation = cluster.health().refreshOrUnknown();
+            report.set(diagnostics.diagnose(observation, readContext(observation.cluster(), intent)));
+        });
         return Objects.requireNonNull(report.get());
+    }
+
+    Assessment assess(HealthObservation observation, Intent intent) {
+        return diagnostics.assess(observation, readContext(observation.cluster(), intent));
+    }
+
+    private Context readContext(ClusterView view, Intent intent) {
+        ClusterView target = view.successor().filter(successor -> !view.isSplit()).map(successor -> otherClusters.preview(successor.members())).orElse(view);
+        return new Context(
+                intent,
+                target,
+                state.operationStore().withoutExpectedFindings(host.preflight().check(target)),
+                cachedDisruption(),
+                target.quorum() == Quorum.SERVING ? Optional.empty() : restoredData.bestSource());
+    }
+
+    private List<NextStep> nextSteps(Intent intent) {
+        HealthObservation observation = cluster.health().latest();
+        // That preflight has not judged this host against a successor.
+        PreflightReport preflight = observation.cluster().successor().isPresent() ? PreflightReport.PASSED : preflightMonitor.latestReport();
+        Context context = new Context(intent, observation.cluster(), preflight, cachedDisruption(), Optional.empty());
+        return RepairPlanner.plan(diagnostics.assessCached(observation, configTracker.current().member(), context)).steps();
+    }
+
+    private Optional<Disruption> cachedDisruption() {
+        return cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Present present
+                ? Optional.of(present.stored().disruption())
+                : Optional.empty();
     }
 
     /**

@@ -59,6 +59,8 @@ class LayersTest {
             "diagnosis",
             "checks",
             "preflight",
+            "advice",
+            "assessment",
             "cluster",
             "coordination",
             "discovery",

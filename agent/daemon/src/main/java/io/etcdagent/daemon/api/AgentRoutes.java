@@ -30,7 +30,6 @@ import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Routes;
-import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
 import java.io.InputStream;
@@ -186,7 +185,7 @@ public final class AgentRoutes {
         HealthReport report = request.booleanParameter("fresh")
                 ? agent.health().freshHealth()
                 : agent.health().health();
-        return document(report.verdict() == Verdict.UNAVAILABLE ? 503 : 200, report);
+        return document(report.verdict().isWorking() ? 200 : 503, report);
     }
 
     /** Fails unless this node is ready. A stale report is treated as not ready, regardless of its verdict. */
@@ -197,7 +196,7 @@ public final class AgentRoutes {
             throw ProblemType.NOT_READY.toException("The health report for member " + node.memberName()
                     + " is stale (last check at " + node.checkedAt() + ", " + node.ageMillis() + " ms ago).");
         }
-        if (report.verdict() == Verdict.UNAVAILABLE) {
+        if (!report.verdict().isWorking()) {
             String reasons = Stream.concat(node.reasons().stream(), report.cluster().reasons().stream())
                     .distinct()
                     .collect(Collectors.joining(" "));

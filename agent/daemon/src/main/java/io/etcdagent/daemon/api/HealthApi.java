@@ -3,15 +3,11 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.HealthChecks;
 import io.etcdagent.daemon.checks.NodeMonitor;
-import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.HealthCheckException;
-import io.etcdagent.daemon.cluster.HealthReporter;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
-import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.operation.GateCheck;
@@ -38,7 +34,6 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
@@ -148,10 +143,8 @@ public final class HealthApi implements AgentApi.Health {
                 ? LockApi.toView(present.stored())
                 : null;
 
-        Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
-        // If a second cluster exists, the disruption record and the rollout may refer to a host that now belongs to it.
-        // If this node has no cluster, both are left over from a join that was rolled back.
-        boolean obsolete = otherCluster.isPresent() || report.cluster().id() == null;
+        Optional<CheckView> otherCluster = clusters.check();
+        
         return new HealthReport(
                 report.cluster(),
                 report.members(),
@@ -160,57 +153,19 @@ public final class HealthApi implements AgentApi.Health {
                 rollout,
                 // The otherCluster check is added only here, because the verdicts already account for it.
                 Stream.concat(checks.stream(), otherCluster.stream()).toList(),
-                Stream.concat(
-                                (obsolete ? report.next() : nextSteps(report, disruption, rollout)).stream(),
-                                problems.stream().flatMap(notice -> notice.next().stream()))
-                        .toList());
+                nextSteps(report, problems, rollout));
     }
 
-    private List<NextStep> nextSteps(
-            HealthReport report, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
-        List<NextStep> steps = new ArrayList<>();
-        // If etcd has failed during its maintenance, another start may not help. The diagnosis suggests one if it does.
-        boolean failedDuringMaintenance = disruption != null
-                && disruption.kind().isMaintenanceStop()
-                && disruption.memberId().equals(report.node().memberId())
-                && report.node().unit().hasFailed();
-        if (disruption != null && !failedDuringMaintenance) {
-            steps.addAll(disruption.releaseSteps());
+    /** The agent's own problems and the rollout get a step only if etcd needs none. */
+    private List<NextStep> nextSteps(HealthReport report, List<Notice> problems, @Nullable RolloutView rollout) {
+        if (report.node().stale()) {
+            return List.of(new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"), new NextStep("To restart the agent", "systemctl restart etcd-agent"));
         }
-        steps.addAll(report.next());
-        if (disruption != null
-                && disruption.kind() == OperationKind.STOP
-                && PhaseRules.needsExplicitStart(disruption.kind(), disruption.phase())
-                && disruption.memberId().equals(report.node().memberId())
-                && report.node().unit().isDown()
-                && !failedDuringMaintenance
-                && report.cluster().verdict() != Verdict.UNAVAILABLE) {
-            // A member that was stopped for maintenance needs no diagnosis, but a cluster without a quorum does.
-            steps.remove(HealthReporter.diagnoseStep(report.node()));
+        List<NextStep> steps = report.verdict() == Verdict.HEALTHY ? List.of() : operations.nextSteps();
+        if (steps.isEmpty()) {
+            steps = problems.stream().flatMap(notice -> notice.next().stream()).toList();
         }
-        if (disruption != null && !disruption.kind().needsExplicitStart()) {
-            steps.add(new NextStep("If the operation does not finish", "etcd-agentctl unlock"));
-        } else if (disruption != null && mayHostBeLost(disruption)) {
-            steps.add(new NextStep("If " + disruption.host() + " is permanently lost", "etcd-agentctl unlock")
-                    .onlyIf(NextStep.Condition.HOST_LOST));
-        }
-        if (rollout != null) {
-            steps.add(new NextStep("To see the rollout", "etcd-agentctl rollout"));
-        }
-        return steps;
-    }
-
-    /**
-     * Returns whether the cluster has a quorum and the record's host may be lost: it is unreachable (not just refusing
-     * connections), or it is no longer probed because its member was removed.
-     */
-    private boolean mayHostBeLost(DisruptionView disruption) {
-        ClusterView cluster = monitor.latest().cluster();
-        return !cluster.servingVoters().isEmpty()
-                && cluster.observations().stream()
-                        .noneMatch(
-                                observation -> observation.member().id().hex().equals(disruption.memberId())
-                                        && observation.liveness() != Liveness.UNKNOWN);
+        return steps.isEmpty() && rollout != null ? List.of(new NextStep("To see the rollout", "etcd-agentctl rollout")) : steps;
     }
 
     @Override
@@ -259,7 +214,7 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public GatesReport gates() {
-        List<GateView> gates = gateCheck.dryRun();
+        List<GateView> gates = operations.withPlan(gateCheck.dryRun());
         Optional<LocalNode> local = node.get();
         return new GatesReport(
                 local.map(localNode -> localNode.member().hex()).orElse(""),
@@ -316,11 +271,7 @@ public final class HealthApi implements AgentApi.Health {
     private static Notice describe(Disruption disruption) {
         Notice notice = Notice.of(disruption.describe() + ".")
                 .withDetail("Other restarts are blocked until the member is healthy again.");
-        if (disruption.isKeepingMemberDown()) {
-            return notice.withNext(new NextStep("To start it", "etcd-agentctl start").on(disruption.host()));
-        }
-        return notice.withDetail(describeActivity(disruption.kind()))
-                .withNext(new NextStep("For details", "etcd-agentctl status").on(disruption.host()));
+        return disruption.isKeepingMemberDown() ? notice : notice.withDetail(describeActivity(disruption.kind()));
     }
 
     private static String describeActivity(OperationKind kind) {

@@ -157,7 +157,7 @@ public final class LockApi implements AgentApi.Locks {
                         "The database has reached its quota. Until all NOSPACE alarms are cleared, the cluster"
                                 + " rejects puts and new leases, so the restart lock is unavailable. Reads and"
                                 + " deletes still work, and no data was lost.",
-                        "Delete any unneeded keys, then run: etcd-agentctl alarms clear --dry-run");
+                        "Delete any unneeded keys. For the next step, run: etcd-agentctl health");
             case "CORRUPT" ->
                 new AlarmView(
                         id,

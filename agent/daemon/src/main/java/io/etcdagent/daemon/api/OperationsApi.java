@@ -98,15 +98,8 @@ public final class OperationsApi implements AgentApi.Operations {
         if (!failedGates.isEmpty()) {
             refusalListener.accept(failedGates);
             Notice notice = OperationResult.refused(request.kind(), failedGates).notice();
-            if (GateView.rootCauses(failedGates).stream()
-                    .allMatch(gate -> gate.next().isEmpty())) {
-                notice = notice.withNext(
-                        "To see all gates",
-                        request.kind() == OperationKind.RECOVER
-                                ? "etcd-agentctl recover --dry-run"
-                                : "etcd-agentctl gates");
-            }
-            throw toApiException(new RequestRefusedException(notice, failedGates));
+            
+            throw toApiException(new RequestRefusedException(notice, operations.withPlan(failedGates)));
         }
     }
 

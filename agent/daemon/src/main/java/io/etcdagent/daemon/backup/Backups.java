@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.backup;
 
+import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
@@ -39,7 +40,6 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -572,8 +572,7 @@ public final class Backups implements AutoCloseable {
                 .map(highest -> "The cluster may have lost data: the new backup has revision " + backup.revision()
                         + ", but " + highest.file() + " has revision " + highest.revision()
                         + ". Backups with a higher revision are kept (" + higherRevisions.size()
-                        + "). To preview a restore, run: etcd-agentctl rebuild --dry-run --backup "
-                        + ShellWords.quote(highest.name()));
+                        + "). " + Steps.rebuild("To preview a restore", Optional.of(Path.of(highest.name()))).text() + " --dry-run");
     }
 
     /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */

@@ -8,7 +8,6 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.protocol.FailureTolerance;
-import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -34,7 +33,6 @@ import java.util.stream.Stream;
  * @param otherClusters other clusters that are live at the addresses of current or former members
  * @param peerTlsFailures the peers to which the local member could not reconnect with the TLS files now on disk
  * @param connectivity the connectivity problems derived from previous checks
- * @param joiningHost the host whose agent is adding a member, according to the disruption record
  */
 public record ClusterView(
         Optional<MemberList> members,
@@ -48,8 +46,7 @@ public record ClusterView(
         DataLoss dataLoss,
         List<OtherCluster> otherClusters,
         Map<Member, TlsFailure> peerTlsFailures,
-        Connectivity connectivity,
-        Optional<String> joiningHost) {
+        Connectivity connectivity) {
 
     /** Returns a builder for a view that is initially empty. */
     public static Builder builder() {
@@ -70,7 +67,7 @@ public record ClusterView(
                 .otherClusters(otherClusters)
                 .peerTlsFailures(peerTlsFailures)
                 .connectivity(connectivity)
-                .joiningHost(joiningHost);
+                ;
     }
 
     /**
@@ -193,14 +190,6 @@ public record ClusterView(
                     + ", but this agent belongs to cluster " + expectedCluster.hex() + " (recorded in " + cacheFile
                     + ").";
         }
-
-        /** Returns a step for each possible cause. */
-        public List<NextStep> nextSteps(String unit) {
-            return List.of(
-                    new NextStep("To check the agent's endpoint", "etcd-agent --check-config"),
-                    RollbackDetector.acceptStep("If the whole cluster was restored or recreated"),
-                    OtherClusterDetector.rejoinStep("If only this host was restored", unit));
-        }
     }
 
     /** Returns all statuses, including those returned by a different member than the one queried. */
@@ -254,9 +243,7 @@ public record ClusterView(
 
     /** Returns whether at least two clusters accept writes. */
     public boolean isSplit() {
-        long others =
-                otherClusters.stream().map(OtherCluster::members).distinct().count();
-        return others + (servingVoters().isEmpty() ? 0 : 1) > 1;
+        return distinctOtherClusters().size() + (servingVoters().isEmpty() ? 0 : 1) > 1;
     }
 
     /** Returns the other cluster that serves the local endpoint, provided that it is the only live cluster. */
@@ -271,17 +258,31 @@ public record ClusterView(
     }
 
     /**
-     * Returns the only live cluster, if it has this cluster's ID but other members. Either one may be a fork of the
-     * other.
+     * Returns the live cluster that has replaced this one, which has no quorum: a rebuild, a restore, a fork, or the
+     * original of a discarded one. The member lists need not overlap, because either may have dropped the other's members.
      */
-    public Optional<OtherCluster> liveFork() {
-        if (isSplit()) {
-            return Optional.empty();
-        }
-        return otherClusters.stream()
-                .filter(other ->
-                        other.members().clusterId().equals(members.orElseThrow().clusterId()))
-                .findFirst();
+    public Optional<OtherCluster> successor() {
+        return replacementCluster().or(() -> otherClusters.stream()
+                .filter(other -> servingVoters().isEmpty())
+                .filter(other -> other.hasKnownMember()
+                        || other.members().clusterId().equals(members.orElseThrow().clusterId())
+                        || OtherClusterDetector.isRebuiltFrom(members.orElseThrow().members(), other.members()))
+                .findFirst());
+    }
+
+    /** Returns each other cluster once, although it may be live at several endpoints. */
+    public List<OtherCluster> distinctOtherClusters() {
+        Map<MemberList, OtherCluster> clusters = new LinkedHashMap<>();
+        otherClusters.forEach(other -> clusters.putIfAbsent(other.members(), other));
+        return List.copyOf(clusters.values());
+    }
+
+    /** Describes the other live clusters in a sentence, if there are any. */
+    public Optional<String> describeOtherClusters() {
+        String prefix = isSplit()
+                ? "Two clusters are live and accept writes: " + (servingVoters().isEmpty() ? "" : "this cluster and ")
+                : "This node's cluster has no quorum, but another cluster is live: ";
+        return distinctOtherClusters().stream().map(OtherCluster::describe).reduce((first, next) -> first + ", " + next).map(others -> prefix + others + ".");
     }
 
     /** Returns the members whose client port fails the TLS handshake, in member list order. */
@@ -304,14 +305,18 @@ public record ClusterView(
         return members.isPresent() && failingVoters >= members.get().quorum();
     }
 
-    /** Returns whether so many voters are provably dead that the others cannot form a quorum. */
-    public boolean isMajorityDead() {
-        return servingVoters().isEmpty()
-                && members.filter(list -> list.voters().stream()
-                                        .filter(voter -> liveness(voter) != Liveness.DEAD)
-                                        .count()
-                                < list.quorum())
-                        .isPresent();
+    public Quorum quorum() {
+        if (members.isEmpty()) {
+            return Quorum.UNKNOWN;
+        }
+        if (!servingVoters().isEmpty()) {
+            return Quorum.SERVING;
+        }
+        MemberList list = members.get();
+        if (list.voters().stream().filter(voter -> liveness(voter) != Liveness.DEAD).count() < list.quorum()) {
+            return Quorum.LOST;
+        }
+        return observations.stream().anyMatch(MemberObservation::rejectsAgent) ? Quorum.UNKNOWN : Quorum.UNREACHABLE;
     }
 
     boolean isFullyHealthy() {
@@ -439,11 +444,6 @@ public record ClusterView(
         return unavailableReason(member).isEmpty();
     }
 
-    /** Returns whether the member is down although the cluster has a quorum. Accepting its rollback would not help. */
-    public boolean isDownWithQuorum(Member member) {
-        return status(member.id()).isEmpty() && !servingVoters().isEmpty();
-    }
-
     /**
      * Returns why the member is unhealthy, as a sentence that names the member and has no final period. All members are
      * unhealthy if the cluster has lost acknowledged writes, because stopping any member could remove the last copy of
@@ -516,7 +516,7 @@ public record ClusterView(
         private List<OtherCluster> otherClusters = List.of();
         private Map<Member, TlsFailure> peerTlsFailures = Map.of();
         private Connectivity connectivity = Connectivity.STABLE;
-        private Optional<String> joiningHost = Optional.empty();
+        
 
         private Builder() {}
 
@@ -580,11 +580,6 @@ public record ClusterView(
             return this;
         }
 
-        public Builder joiningHost(Optional<String> joiningHost) {
-            this.joiningHost = joiningHost;
-            return this;
-        }
-
         public ClusterView build() {
             return new ClusterView(
                     members,
@@ -598,8 +593,7 @@ public record ClusterView(
                     dataLoss,
                     otherClusters,
                     peerTlsFailures,
-                    connectivity,
-                    joiningHost);
+                    connectivity);
         }
     }
 }

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
+import io.etcdagent.daemon.etcd.Member;
+import java.util.Optional;
 import io.etcdagent.daemon.etcd.MemberId;
 import java.time.Duration;
 import java.util.Map;
@@ -20,4 +22,24 @@ public record Connectivity(Map<MemberId, Flapping> flapping, Map<MemberId, Durat
      * @param causesElections whether the Raft term increased with the outages
      */
     public record Flapping(int outages, boolean causesElections) {}
+
+    /** Returns a description of the member's outages, or empty if it is not flapping. */
+    public Optional<String> describeFlapping(Member member) {
+        return Optional.ofNullable(flapping.get(member.id()))
+                .map(history -> member.label() + " is flapping: it lost contact with the cluster " + history.outages()
+                        + " times in the last " + FlapDetector.WINDOW.toMinutes() + " min"
+                        + (history.causesElections() ? ", which caused leader elections." : "."));
+    }
+
+    /** Returns a description of the member's absence, or empty if it is not absent. */
+    public Optional<String> describeAbsence(Member member) {
+        return Optional.ofNullable(absent.get(member.id()))
+                .map(duration -> member.label() + " has not responded for at least " + format(duration) + ".");
+    }
+
+    private static String format(Duration duration) {
+        return duration.toHours() < 2 ? duration.toMinutes() + " min" : duration.toHours() + " h";
+    }
+
+
 }

@@ -16,7 +16,6 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
@@ -110,15 +109,8 @@ public final class ConnectivityMonitor implements AutoCloseable {
         CachedDisruption.State record = disruption.get();
         return view.toBuilder()
                 .connectivity(new Connectivity(Map.copyOf(flapping), absences.update(view, record)))
-                .joiningHost(findJoiningHost(record))
+                
                 .build();
-    }
-
-    private static Optional<String> findJoiningHost(CachedDisruption.State record) {
-        return record instanceof CachedDisruption.State.Present present
-                        && present.stored().disruption().kind().createsNewMember()
-                ? Optional.of(present.stored().disruption().host())
-                : Optional.empty();
     }
 
     /**

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.cluster;
 
+import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
@@ -14,7 +15,6 @@ import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
@@ -70,64 +70,7 @@ public final class HealthReporter {
                 members(observation.cluster()),
                 nodeHealth,
                 null,
-                null,
-                List.of(),
-                nextSteps(observation.cluster(), nodeHealth));
-    }
-
-    /** Returns the next steps in this order: the cluster, this node, the other members. */
-    private List<NextStep> nextSteps(ClusterView view, NodeHealth nodeHealth) {
-        if (nodeHealth.stale()) {
-            return List.of(
-                    new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"),
-                    new NextStep("To restart the agent", "systemctl restart etcd-agent"));
-        }
-        List<NextStep> steps = new ArrayList<>(OtherClusterDetector.findConflict(view, node.unitName())
-                .map(OtherClusterDetector.Conflict::nextSteps)
-                .or(() -> view.clusterMismatch().map(mismatch -> mismatch.nextSteps(node.unitName())))
-                .orElse(List.of()));
-        if (view.dataLoss().cluster().isPresent()) {
-            steps.add(RollbackDetector.acceptStep("To continue without the lost writes"));
-        }
-        // The steps for a rolled-back member include its diagnosis.
-        boolean rolledBack = view.otherClusters().isEmpty()
-                && view.localMember()
-                        .filter(member -> view.rolledBackMembers().containsKey(member.id()))
-                        .isPresent();
-        if (nodeHealth.verdict() != Verdict.HEALTHY && !rolledBack) {
-            steps.add(diagnoseStep(nodeHealth));
-        }
-        if (view.localId().isEmpty() && view.members().isEmpty()) {
-            steps.add(MemberAdvice.joinStep(List.of()));
-        }
-        if (!view.otherClusters().isEmpty()) {
-            // The hosts of the listed members may belong to the other cluster, where these steps would have no effect.
-            return steps;
-        }
-        view.members().ifPresent(list -> list.members().forEach(member -> steps.addAll(memberSteps(view, member))));
-        if (!view.alarms().isEmpty()) {
-            steps.add(new NextStep("To inspect the alarms", "etcd-agentctl alarms"));
-            steps.add(new NextStep("To see how to clear them", "etcd-agentctl diagnose"));
-        }
-        return steps;
-    }
-
-    /** Returns the step that a report suggests for an unhealthy node. */
-    public static NextStep diagnoseStep(NodeHealth node) {
-        return NextStep.run("etcd-agentctl diagnose").on(node.host());
-    }
-
-    private static List<NextStep> memberSteps(ClusterView view, Member member) {
-        List<NextStep> steps = new ArrayList<>();
-        if (view.rolledBackMembers().containsKey(member.id())) {
-            steps.addAll(MemberAdvice.rollbackSteps(view, member));
-        }
-        if (member.learner()) {
-            steps.addAll(MemberAdvice.joiningSteps(view, member));
-        }
-        steps.addAll(MemberAdvice.flappingSteps(view, member));
-        steps.addAll(MemberAdvice.unreachableMemberSteps(view, member));
-        return steps;
+                null);
     }
 
     /**
@@ -156,22 +99,19 @@ public final class HealthReporter {
         MemberList list = view.members().orElse(null);
         if (list == null) {
             String noMemberList = "No member list is available from the local etcd or the cache: "
-                    + view.alarmsFailure().orElse("unknown error") + ". See: "
-                    + node.manualCommands().status() + "; etcd-agent --check-config";
+                    + view.alarmsFailure().orElse("unknown error") + ".";
             return new ClusterHealth(
-                    null,
-                    Verdict.UNAVAILABLE,
+                    null, Verdict.UNKNOWN,
                     Stream.concat(Stream.of(noMemberList), additional.cluster().stream())
                             .toList(),
                     null);
         }
         List<String> reasons = new ArrayList<>(clusterWideFindings(view));
-        boolean available = !view.servingVoters().isEmpty();
+        boolean available = view.quorum() == Quorum.SERVING;
         if (!available && !view.isListStale() && view.statusByMember().isEmpty()) {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
         } else if (!available && !view.isMajorityFailingTls()) {
-            reasons.add("Quorum is lost, or this node cannot reach a majority (" + list.quorum() + " of "
-                    + list.voters().size() + " voters required). No voter can serve linearizable reads.");
+            reasons.add(view.quorum().describe());
         }
         list.members().stream()
                 .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
@@ -183,9 +123,7 @@ public final class HealthReporter {
         list.members().stream()
                 .filter(Member::learner)
                 .forEach(member -> reasons.add(member.label()
-                        + (view.joiningHost().isPresent()
-                                ? " is a learner until its agent promotes it."
-                                : " is a learner that has not been promoted.")));
+                        + " is a learner that has not been promoted."));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1 && !additional.upgrading()) {
             reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
@@ -202,7 +140,7 @@ public final class HealthReporter {
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new ClusterHealth(
                 list.clusterId().hex(),
-                available ? verdictIfAvailable : Verdict.UNAVAILABLE,
+                available ? verdictIfAvailable : verdictWithoutResponse(view),
                 List.copyOf(reasons),
                 available ? view.failureTolerance() : null);
     }
@@ -211,23 +149,28 @@ public final class HealthReporter {
      * Returns the most severe findings, worst first. They apply to both the cluster and this node, so they appear first
      * in the report regardless of which verdict is worse.
      */
-    private List<String> clusterWideFindings(ClusterView cluster) {
+    private static List<String> clusterWideFindings(ClusterView cluster) {
         List<String> reasons = new ArrayList<>();
-        OtherClusterDetector.findConflict(cluster, node.unitName())
-                .ifPresent(conflict -> reasons.add(conflict.cause()));
+        cluster.describeOtherClusters().ifPresent(reasons::add);
         cluster.dataLoss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
                 .or(() -> TlsAdvice.forPeers(cluster))
                 .ifPresent(
-                        advice -> reasons.addAll(List.of(advice.cause(), "Next: " + advice.remedy(node.unitName()))));
+                        advice -> reasons.add(advice.cause()));
         return reasons;
+    }
+
+    /** An expired server certificate and a CA that etcd has not loaded shut out every new client, not only this agent. */
+    private static Verdict verdictWithoutResponse(ClusterView view) {
+        boolean serverFault = view.clientTlsFailures().containsValue(TlsFailure.SERVER_EXPIRED) || view.clientTlsFailures().containsValue(TlsFailure.STALE_CA);
+        return view.quorum() == Quorum.UNKNOWN && !serverFault ? Verdict.UNKNOWN : Verdict.UNAVAILABLE;
     }
 
     private static List<String> connectivityProblems(ClusterView view, Member member) {
         List<String> reasons = new ArrayList<>();
-        MemberAdvice.describeFlapping(view, member).ifPresent(reasons::add);
+        view.connectivity().describeFlapping(member).ifPresent(reasons::add);
 
-        MemberAdvice.describeAbsence(view, member).ifPresent(reasons::add);
+        view.connectivity().describeAbsence(member).ifPresent(reasons::add);
 
         return reasons;
     }
@@ -344,11 +287,12 @@ public final class HealthReporter {
             reasons.add(describeListAge(view));
         }
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
-        return new NodeHealth(
+        Verdict verdictOtherwise = observation.unit().map(UnitState::isActive).orElse(true) ? verdictWithoutResponse(view) : Verdict.UNAVAILABLE;
+return new NodeHealth(
                 view.localId().map(MemberId::hex).orElse(null),
                 view.localMember().map(Member::name).orElse(""),
                 node.host(),
-                localProblems.isEmpty() ? verdictIfAvailable : Verdict.UNAVAILABLE,
+                localProblems.isEmpty() ? verdictIfAvailable : verdictOtherwise,
                 List.copyOf(reasons),
                 toUnitView(observation.unit()),
                 observation.observedAt().toString(),

@@ -13,21 +13,15 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NextStep.Condition;
-import io.etcdagent.protocol.NextStep.Scope;
-import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -61,11 +55,7 @@ public final class OtherClusterDetector implements AutoCloseable {
     /** How long to skip an address that turned out to be an alias of a member of this cluster. */
     private static final Duration ALIAS_MAX_AGE = Duration.ofMinutes(1);
 
-    /**
-     * The command that joins a node to a cluster that was rebuilt on another node, even if its old member is still
-     * running.
-     */
-    public static final String JOIN_COMMAND = "etcd-agentctl recover --yes";
+    
 
     private final EtcdConnections connections;
     private final List<URI> configuredPeers;
@@ -285,159 +275,6 @@ public final class OtherClusterDetector implements AutoCloseable {
         return false;
     }
 
-    /** Returns the conflict with the other clusters in the view, or empty if there are none. */
-    public static Optional<Conflict> findConflict(ClusterView view, String unit) {
-        if (view.otherClusters().isEmpty()) {
-            return Optional.empty();
-        }
-        MemberList currentList = view.members().orElseThrow();
-        String others = view.otherClusters().stream()
-                .collect(Collectors.toMap(
-                        OtherCluster::members, OtherCluster::describe, (first, next) -> first, LinkedHashMap::new))
-                .values()
-                .stream()
-                .collect(Collectors.joining(", "));
-        if (!view.isSplit()) {
-            return Optional.of(new Conflict(
-                    "This node's cluster has no quorum, but another cluster is live: " + others + ".",
-                    view.clusterMismatch().isPresent()
-                            ? List.of(
-                                    RollbackDetector.acceptStep(
-                                            "If the cluster was intentionally restored or recreated"),
-                                    new NextStep(
-                                            "Otherwise, stop etcd on this host",
-                                            "systemctl stop " + ShellWords.quote(unit)),
-                                    new NextStep("To restore the quorum", "etcd-agentctl diagnose")
-                                            .on(Scope.OTHER_HOSTS))
-                            : List.of(new NextStep("If the cluster was rebuilt, join it", JOIN_COMMAND))));
-        }
-        boolean hasQuorum = !view.servingVoters().isEmpty();
-        String cause =
-                "Two clusters are live and accept writes: " + (hasQuorum ? "this cluster and " : "") + others + ".";
-        if (hasQuorum && view.clusterMismatch().isPresent()) {
-            return Optional.of(new Conflict(
-                    cause,
-                    List.of(rejoinStep(
-                            "This host has formed a separate cluster. To rejoin the other members, which still have a quorum",
-                            unit))));
-        }
-        // A manually restored member has etcd's default name, so it is not mistaken for a rebuilt cluster. A rebuilt
-        // cluster is never treated as stray, because the operator may want to keep it.
-        boolean othersAreStray = hasQuorum
-                && view.otherClusters().stream()
-                        .allMatch(otherCluster -> isEndpoint(view, otherCluster.endpoint())
-                                && !isRebuiltFrom(currentList.members(), otherCluster.members()));
-        if (othersAreStray) {
-            List<String> strayHosts = view.observations().stream()
-                    .filter(observation -> view.otherClusters().stream()
-                            .anyMatch(other -> other.endpoint()
-                                    .equals(observation.endpoint().orElse(null))))
-                    .map(observation -> observation.member().hostName())
-                    .toList();
-            return Optional.of(new Conflict(
-                    cause,
-                    List.of(rejoinStep("Leave this member running. To discard the other cluster", unit)
-                            .on(strayHosts))));
-        }
-        // The old cluster still lists the hosts that have moved to a rebuilt cluster.
-        List<String> localHosts =
-                view.servingVoters().stream().map(Member::hostName).toList();
-        List<String> otherHosts = view.otherClusters().stream()
-                .flatMap(other -> other.members().members().stream())
-                .map(Member::hostName)
-                .filter(host -> !localHosts.contains(host))
-                .distinct()
-                .toList();
-        List<NextStep> steps = new ArrayList<>();
-        steps.add(
-                NextStep.manual(
-                        "If a host has left this cluster permanently, remove it from ETCD_INITIAL_CLUSTER and restart etcd-agent"));
-        steps.add(new NextStep(
-                        "Otherwise, decide which cluster to discard. To discard the other one and lose its writes",
-                        "systemctl stop " + ShellWords.quote(unit))
-                .on(otherHosts)
-                .onlyIf(Condition.LOSS_ACCEPTED));
-        steps.addAll(discardSteps(view, otherHosts, unit));
-        steps.add(new NextStep("To see how to discard this cluster instead", "etcd-agentctl health")
-                .on(otherHosts.stream().limit(1).toList())
-                .optional());
-        return Optional.of(new Conflict(cause, List.copyOf(steps)));
-    }
-
-    /**
-     * Returns the steps that move the hosts of the other cluster to this one. A recovery finds this cluster only
-     * through members that the host knows, so a join with an explicit endpoint is needed if the clusters share none.
-     */
-    private static List<NextStep> discardSteps(ClusterView view, List<String> hosts, String unit) {
-        String purpose = "Then, one host at a time";
-        MemberList currentList = view.members().orElseThrow();
-        boolean sharesMember = view.otherClusters().stream()
-                .anyMatch(other -> isRebuiltFrom(other.members().members(), currentList));
-        if (sharesMember || view.servingVoters().isEmpty()) {
-            return List.of(rejoinStep(purpose, unit).on(hosts));
-        }
-        String join = MemberAdvice.joinCommand(view.servingVoters())
-                + " --yes --override no-client-data --reason 'two clusters'";
-        List<NextStep> steps = new ArrayList<>();
-        List<String> unlistedHosts = new ArrayList<>();
-        for (String host : hosts) {
-            findFormerMember(view, host)
-                    .ifPresentOrElse(
-                            member -> steps.add(new NextStep(
-                                            "Then, to replace the former member " + member.label(),
-                                            join + " --replace " + member.id().hex())
-                                    .on(host)),
-                            () -> unlistedHosts.add(host));
-        }
-        if (!unlistedHosts.isEmpty()) {
-            steps.add(new NextStep(purpose, join).on(unlistedHosts));
-        }
-        return steps.stream().map(step -> step.onlyIf(Condition.LOSS_ACCEPTED)).toList();
-    }
-
-    /** Returns the unavailable member that has the same name and peer address as the other cluster's on that host. */
-    private static Optional<Member> findFormerMember(ClusterView view, String host) {
-        List<String> addresses = view.otherClusters().stream()
-                .flatMap(other -> other.members().members().stream())
-                .filter(member -> member.hostName().equals(host))
-                .flatMap(member -> member.peerUrls().stream().map(UrlHost::of))
-                .toList();
-        return view.members().orElseThrow().members().stream()
-                .filter(member -> member.hostName().equals(host) && !view.isServing(member))
-                .filter(member -> member.peerUrls().stream().map(UrlHost::of).anyMatch(addresses::contains))
-                .findFirst();
-    }
-
-    /**
-     * Returns the live cluster that has replaced the view's cluster, provided that the view's cluster has no quorum.
-     * The successor is either a rebuild of the view's cluster or, if a rebuild is being discarded, the original
-     * cluster. The two member lists need not overlap, because either cluster may have removed the other's members.
-     */
-    public static Optional<OtherCluster> findSuccessor(ClusterView view) {
-        if (view.members().isEmpty() || !view.servingVoters().isEmpty()) {
-            return Optional.empty();
-        }
-        MemberList members = view.members().get();
-        return view.otherClusters().stream()
-                .filter(otherCluster -> !otherCluster.members().clusterId().equals(members.clusterId())
-                        && (otherCluster.hasKnownMember() || isRebuiltFrom(members.members(), otherCluster.members())))
-                .findFirst();
-    }
-
-    /**
-     * Returns the step that rejoins a node whose current cluster is being discarded. The node's data is moved aside.
-     */
-    static NextStep rejoinStep(String purpose, String unit) {
-        return new NextStep(
-                        purpose,
-                        "systemctl stop " + ShellWords.quote(unit) + "; " + JOIN_COMMAND
-                                + " --override data-unusable --reason 'two clusters'")
-                .onlyIf(Condition.LOSS_ACCEPTED);
-    }
-
-    /** A description of the other live clusters, and the steps that resolve the conflict. */
-    public record Conflict(String cause, List<NextStep> nextSteps) {}
-
     /** Returns the IDs and URLs of the given clusters. */
     public static String describe(Map<URI, MemberList> others) {
         return others.entrySet().stream()
@@ -482,7 +319,7 @@ public final class OtherClusterDetector implements AutoCloseable {
      * the source member, although the peer URLs may have been updated since. A repurposed host may serve an unrelated
      * cluster, which this node must not join.
      */
-    private static boolean isRebuiltFrom(Collection<Member> originalMembers, MemberList otherCluster) {
+    static boolean isRebuiltFrom(Collection<Member> originalMembers, MemberList otherCluster) {
         return otherCluster.members().stream()
                 .anyMatch(member -> originalMembers.stream()
                         .anyMatch(originalMember -> originalMember.name().equals(member.name())
@@ -571,18 +408,18 @@ public final class OtherClusterDetector implements AutoCloseable {
     }
 
     /** Returns the health check that reports other clusters, or empty if there are none. */
-    public Optional<CheckView> check(String unit) {
+    public Optional<CheckView> check() {
         ClusterView view = cluster.get();
-        return findConflict(view, unit)
+        return view.describeOtherClusters()
                 .map(conflict -> new CheckView(
                         "other-cluster",
                         view.isSplit() ? CheckState.CRITICAL : CheckState.WARNING,
-                        conflict.cause(),
+                        conflict,
                         (double) view.otherClusters().size(),
                         null,
                         "count",
                         "With two live clusters, writes to the one that is eventually discarded are lost.",
-                        NextStep.join(conflict.nextSteps())));
+                        null));
     }
 
     @Override

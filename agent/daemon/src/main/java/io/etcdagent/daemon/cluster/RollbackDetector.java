@@ -85,8 +85,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class RollbackDetector implements AutoCloseable {
 
-    /** The command that accepts an intentional restore. */
-    public static final String ACCEPT_COMMAND = "etcd-agentctl accept-rollback --reason 'restore accepted'";
+    
 
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
 
@@ -458,11 +457,6 @@ public final class RollbackDetector implements AutoCloseable {
         lostWrites = persisted.lostWrites();
         acceptance = persisted.acceptance();
         return persisted;
-    }
-
-    /** Returns the step that continues with the restored data. */
-    public static NextStep acceptStep(String purpose) {
-        return new NextStep(purpose, ACCEPT_COMMAND).onlyIf(NextStep.Condition.LOSS_ACCEPTED);
     }
 
     /** Returns the etcd key of the latest {@link Acceptance}. */

@@ -1,9 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.cluster.OtherClusterDetector.Conflict;
+import io.etcdagent.daemon.cluster.Connectivity;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.etcd.Member;
@@ -19,17 +16,7 @@ final class ClusterEvidence {
     private ClusterEvidence() {}
 
     static ConditionResult twoClusters(Evidence evidence) {
-        return ConditionResult.metIfPresent(findSplit(evidence).map(Conflict::cause));
-    }
-
-    static List<NextStep> splitRemedy(Evidence evidence) {
-        return findSplit(evidence).map(Conflict::nextSteps).orElse(List.of());
-    }
-
-    private static Optional<Conflict> findSplit(Evidence evidence) {
-        return OtherClusterDetector.findConflict(
-                        evidence.cluster(), evidence.node().unitName())
-                .filter(conflict -> evidence.cluster().isSplit());
+        return ConditionResult.metIfPresent(evidence.cluster().describeOtherClusters().filter(text -> evidence.cluster().isSplit()));
     }
 
     static ConditionResult lostWrites(Evidence evidence) {
@@ -37,49 +24,51 @@ final class ClusterEvidence {
     }
 
     static ConditionResult memberFlapping(Evidence evidence) {
-        return describeMembers(evidence, MemberAdvice::describeFlapping);
+        return describeMembers(evidence, Connectivity::describeFlapping);
     }
 
+    /**
+     * Without pre-vote, a disconnected member increases its term and forces an election when it reconnects. Pre-vote is
+     * disabled by default before etcd 3.5.
+     */
     static List<NextStep> flappingRemedy(Evidence evidence) {
-        return collectSteps(evidence, MemberAdvice::flappingSteps);
+        List<String> hosts = evidence.members().stream().filter(evidence.cluster()::isFlapping).map(Member::hostName).toList();
+        NextStep check = new NextStep("To check the network link and the load", "ip -s link; journalctl -k -n 50; uptime").on(hosts);
+        NextStep preVote = new NextStep("To prevent the elections, enable pre-vote (ETCD_PRE_VOTE=true). To apply it", "etcd-agentctl restart");
+        return evidence.cluster().connectivity().flapping().values().stream().anyMatch(Connectivity.Flapping::causesElections)
+                ? List.of(check, preVote.on(hosts).optional())
+                : List.of(check);
     }
 
     static ConditionResult memberAbsent(Evidence evidence) {
-        return describeMembers(evidence, MemberAdvice::describeAbsence);
-    }
-
-    static List<NextStep> absenceRemedy(Evidence evidence) {
-        return collectSteps(evidence, MemberAdvice::unreachableMemberSteps);
+        return describeMembers(evidence, Connectivity::describeAbsence);
     }
 
     private static ConditionResult describeMembers(
-            Evidence evidence, BiFunction<ClusterView, Member, Optional<String>> describer) {
+            Evidence evidence, BiFunction<Connectivity, Member, Optional<String>> describer) {
         return ConditionResult.metIfPresent(evidence.members().stream()
-                .flatMap(member -> describer.apply(evidence.cluster(), member).stream())
+                .flatMap(member -> describer.apply(evidence.cluster().connectivity(), member).stream())
                 .reduce((first, second) -> first + " " + second));
     }
 
-    private static List<NextStep> collectSteps(
-            Evidence evidence, BiFunction<ClusterView, Member, List<NextStep>> advisor) {
-        return evidence.members().stream()
-                .flatMap(member -> advisor.apply(evidence.cluster(), member).stream())
-                .toList();
-    }
-
     static ConditionResult staleCa(Evidence evidence) {
-        return ConditionResult.metIfPresent(staleCaAdvice(evidence).map(TlsAdvice::cause));
+        return ConditionResult.metIfPresent(tlsAdvice(evidence).filter(advice -> advice.failure() == TlsFailure.STALE_CA).map(TlsAdvice::cause));
     }
 
-    static List<NextStep> staleCaRemedy(Evidence evidence) {
-        return staleCaAdvice(evidence)
+    static List<NextStep> tlsRemedy(Evidence evidence) {
+        return tlsAdvice(evidence)
                 .map(advice -> NextStep.manual(advice.remedy(evidence.node().unitName())))
                 .stream()
                 .toList();
     }
 
-    private static Optional<TlsAdvice> staleCaAdvice(Evidence evidence) {
+    private static Optional<TlsAdvice> tlsAdvice(Evidence evidence) {
         return TlsAdvice.forClients(evidence.cluster())
                 .or(() -> TlsAdvice.forPeers(evidence.cluster()))
-                .filter(advice -> advice.failure() == TlsFailure.STALE_CA);
+                ;
+    }
+
+    static ConditionResult handshakeFails(Evidence evidence) {
+        return ConditionResult.metIfPresent(tlsAdvice(evidence).map(TlsAdvice::cause));
     }
 }

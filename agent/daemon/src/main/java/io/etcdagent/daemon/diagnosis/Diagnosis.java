@@ -1,6 +1,11 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.cluster.RollbackDetector.Claim;
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.advice.RepairPlanner;
+import io.etcdagent.daemon.assessment.UniqueWrites;
+import io.etcdagent.daemon.advice.Plan;
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.Failure.Kind;
@@ -30,7 +35,7 @@ final class Diagnosis {
      * @param line the truncated log line that indicates the failure
      * @param results the results of the proof if {@code proven}, otherwise those of the preconditions
      */
-    private record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
+    record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
 
         /**
          * Returns whether this match rules out a start. A log line alone is not always enough, because the line may
@@ -38,6 +43,15 @@ final class Diagnosis {
          */
         boolean forbidsStart() {
             return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.RECOMMENDED);
+        }
+
+        /** Returns whether the disk or the cluster confirms the failure. */
+        boolean isConfirmed() {
+            return results.stream().allMatch(ConditionResult::isMet);
+        }
+
+        String describe(Evidence evidence) {
+            return evidence.expand(failure.description());
         }
 
         boolean canExplainExit() {
@@ -51,12 +65,17 @@ final class Diagnosis {
 
     private Diagnosis() {}
 
-    static DiagnosisReport of(Evidence evidence) {
+    static Assessment assess(Evidence evidence, boolean examined) {
+        return Assessor.assess(evidence, match(evidence, new ArrayList<>()), examined);
+    }
+
+    /** Returns the matching failures, cause first, and adds those that the evidence contradicts to {@code ruledOut}. */
+    private static List<Match> match(Evidence evidence, List<RuledOutView> ruledOut) {
         Map<DiagnosisId, String> loggedLines =
                 findFailureLogLines(evidence.log().relevantInvocation());
         Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line.text(), 0, 0));
         List<Match> matches = new ArrayList<>();
-        List<RuledOutView> ruledOut = new ArrayList<>();
+        
         for (Failure failure : FailureCatalog.ALL) {
             if (evaluate(failure.exclusions(), evidence).stream().anyMatch(ConditionResult::isMet)) {
                 continue;
@@ -89,7 +108,42 @@ final class Diagnosis {
                 .filter(match -> !isRedundant(match, matches, evidence))
                 .sorted(Comparator.comparing(match -> match.failure().severity()))
                 .toList();
-        boolean canStart = relevantMatches.stream().noneMatch(Match::forbidsStart);
+        return withPreflight(relevantMatches, evidence);
+    }
+
+    /** Adds the findings about etcd's next start, unless a failure already explains them. */
+    private static List<Match> withPreflight(List<Match> failures, Evidence evidence) {
+        PreflightReport preflight = evidence.context().preflight();
+        boolean healthy = evidence.notServing().isUnmet();
+        boolean dataDiagnosed = failures.stream().anyMatch(Match::forbidsStart);
+        boolean exitQuoted = !healthy && failures.stream().anyMatch(match -> match.canExplainExit() && match.line().isPresent());
+        List<Match> matches = new ArrayList<>(failures);
+        if (!healthy && (preflight.has(PreflightFinding.Kind.START_BLOCKED) || preflight.has(PreflightFinding.Kind.VOLUME_NOT_MOUNTED))) {
+            // etcd's exit and its missing data are only consequences of that finding.
+            matches.removeIf(match -> match.failure().id() != DiagnosisId.NO_QUORUM);
+        }
+        for (PreflightFinding finding : preflight.findings()) {
+            boolean relevant = switch (finding.kind()) {
+                case NO_DATA, NO_DATABASE -> !dataDiagnosed && !exitQuoted;
+                case WRONG_DATA -> !dataDiagnosed;
+                // An ignored setting may explain a failure, but is not worth reporting for a healthy member.
+                case IGNORED_SETTINGS -> !healthy;
+                default -> finding.blocksStart() || (finding.blocksRestart() && !exitQuoted);
+            };
+            if (relevant) {
+                matches.add(finding.blocksStart() ? 0 : matches.size(), new Match(FailureCatalog.of(finding, healthy), Optional.empty(), List.of(), true));
+            }
+        }
+        return matches;
+    }
+
+    static DiagnosisReport of(Evidence evidence) {
+        List<RuledOutView> ruledOut = new ArrayList<>();
+        List<Match> matches = match(evidence, ruledOut);
+        Assessment assessment = Assessor.assess(evidence, matches, true);
+        Plan plan = RepairPlanner.plan(assessment);
+        List<FindingView> findings = new ArrayList<>();
+        matches.forEach(match -> findings.add(toView(match, findings.isEmpty() ? plan.steps() : List.of(), assessment, evidence)));
         String memberStatus = evidence.notServing().message();
         String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
@@ -98,13 +152,11 @@ final class Diagnosis {
                 evidence.node().host(),
                 evidence.notServing().isUnmet(),
                 summary,
-                relevantMatches.stream()
-                        .map(match -> toView(match, canStart, evidence))
-                        .toList(),
+                List.copyOf(findings),
                 List.copyOf(ruledOut),
                 evidence.log().tail(),
                 List.copyOf(evidence.skippedChecks()),
-                evidence.observation().observedAt().toString());
+                evidence.observation().observedAt().toString(), plan.action(), plan.steps());
     }
 
     /**
@@ -163,67 +215,22 @@ final class Diagnosis {
                 .toList();
     }
 
-    /**
-     * Renders a match for the report.
-     *
-     * @param canStart whether a start may be suggested; false if the member's data is unusable
-     */
-    private static FindingView toView(Match match, boolean canStart, Evidence evidence) {
+    private static FindingView toView(Match match, List<NextStep> steps, Assessment assessment, Evidence evidence) {
         Failure failure = match.failure();
         List<String> reasons = new ArrayList<>();
         if (failure.explanation() != null) {
             reasons.add(evidence.expand(failure.explanation()));
         }
-        match.results()
-                .forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
-        List<NextStep> steps = new ArrayList<>();
-        failure.advice().forEach(advice -> steps.addAll(advice.steps(evidence)));
-        String warning = failure.warning();
-        if (failure.suggestStart() && canStart) {
-            steps.addAll(NextSteps.start(evidence));
-        } else if (failure.suggestStart()) {
-            warning = "Do not start etcd. Fix this before you replace the member, or the new member will fail too.";
-        }
+        match.results().forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
         RecoveryAdvice recovery = failure.recovery();
-        Optional<Claim> implausibleClaim = failure.id() == DiagnosisId.ROLLED_BACK && match.proven()
-                ? DiskEvidence.implausibleRollbackClaim(evidence)
-                : Optional.empty();
-        if (implausibleClaim.isPresent()) {
-            reasons.add("The cluster has not reached that position, so the key was forged or restored from a backup.");
-            steps.addAll(NextSteps.deleteClaim(implausibleClaim.get().key()));
-            recovery = RecoveryAdvice.OPERATOR_DECISION;
-        }
+        boolean losesWrites = assessment.uniqueWrites().level() != UniqueWrites.Level.NONE;
         if (recovery == RecoveryAdvice.RECOMMENDED) {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
-            Optional<String> writeLossRisk = DiskEvidence.findRiskOfWriteLoss(evidence);
-            boolean confirmed = match.results().stream().allMatch(ConditionResult::isMet);
-            boolean removed = failure.id() == DiagnosisId.REMOVED && confirmed;
-            recovery = RecoveryAdvice.OPERATOR_DECISION;
-            if (writeLossRisk.isPresent()) {
-                reasons.add(writeLossRisk.get());
-                steps.addAll(NextSteps.keepOrReplace(evidence));
-            } else if (removed && DiskEvidence.hasMissedRemovalAndChanges(evidence)) {
-                reasons.add(
-                        "This member was down when it was removed. Its data has writes that the cluster lacks only if other members lost data in the meantime.");
-                steps.addAll(NextSteps.rejoinRemovedHost(evidence));
-            } else if (removed && DiskEvidence.mayHaveMissedRemoval(evidence)) {
-                reasons.add("The WAL was not read, so this member may have writes that the cluster lacks.");
-                steps.add(NextSteps.readWal());
-                steps.addAll(NextSteps.rejoinRemovedHost(evidence));
-            } else if (confirmed) {
-                steps.addAll(NextSteps.replace(evidence));
-                recovery = RecoveryAdvice.RECOMMENDED;
-            } else {
-                steps.addAll(NextSteps.confirmManually());
-            }
+            recovery = assessment.needsNewData() && !losesWrites ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }
-        return new FindingView(
-                failure.id().wireName(),
-                evidence.expand(failure.description()),
-                match.line().orElse(null),
-                List.copyOf(reasons),
-                steps.stream().map(evidence::expand).toList(),
-                evidence.expand(warning),
-                recovery);
+        if (losesWrites && !steps.isEmpty() && (assessment.needsNewData() || assessment.uniqueWrites().level() == UniqueWrites.Level.CERTAIN)) {
+            reasons.add(assessment.uniqueWrites().evidence());
+        }
+        return new FindingView(failure.id().wireName(), match.describe(evidence), match.line().orElse(null), List.copyOf(reasons), steps, evidence.expand(failure.warning()), recovery);
     }
 }

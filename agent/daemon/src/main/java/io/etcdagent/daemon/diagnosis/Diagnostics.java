@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
+import java.util.Map;
+import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
@@ -41,7 +43,6 @@ public final class Diagnostics {
 
     private final NodeIdentity node;
     private final EtcdUnit unit;
-    private final Supplier<HealthObservation> observer;
     private final Supplier<Optional<LocalMember>> localMember;
     private final Supplier<Optional<LastOperation>> lastOperation;
     private final DiskReader diskReader;
@@ -50,7 +51,6 @@ public final class Diagnostics {
     /**
      * Creates an instance without performing any I/O.
      *
-     * @param observer returns a fresh observation, or an empty observation if the health check fails
      * @param localMember returns etcd's current settings
      * @param lastOperation returns the latest operation of this agent
      * @param highWaterMarks returns the log position that each member is known to have reached
@@ -58,14 +58,12 @@ public final class Diagnostics {
     public Diagnostics(
             NodeIdentity node,
             EtcdUnit unit,
-            Supplier<HealthObservation> observer,
             Supplier<Optional<LocalMember>> localMember,
             Supplier<Optional<LastOperation>> lastOperation,
             DiskReader diskReader,
             Supplier<Marks> highWaterMarks) {
         this.node = node;
         this.unit = unit;
-        this.observer = observer;
         this.localMember = localMember;
         this.lastOperation = lastOperation;
         this.diskReader = diskReader;
@@ -73,19 +71,26 @@ public final class Diagnostics {
     }
 
     /**
-     * Diagnoses the member. Blocks for one health check, two journalctl calls and one systemctl call. If the member is
+     * Diagnoses the member. Blocks for two journalctl calls and one systemctl call. If the member is
      * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
      */
-    public DiagnosisReport diagnose(AgentActivity activity) {
-        return diagnose(observer.get(), activity);
+    public DiagnosisReport diagnose(HealthObservation observation, Context context) {
+        return Diagnosis.of(collect(observation, context));
     }
 
-    /** Diagnoses the member for the running operation, based on a fresh observation. */
-    public DiagnosisReport diagnose(HealthObservation observation) {
-        return diagnose(observation, AgentActivity.OPERATION);
+    /** Returns the assessment on which {@link #diagnose} is based. */
+    public Assessment assess(HealthObservation observation, Context context) {
+        return Diagnosis.assess(collect(observation, context), true);
     }
 
-    private DiagnosisReport diagnose(HealthObservation observation, AgentActivity activity) {
+    /** Like {@link #assess}, but reads neither the disk nor the log, and therefore does not block. */
+    public Assessment assessCached(HealthObservation observation, Optional<LocalMember> member, Context context) {
+        EtcdLog noLog = new EtcdLog(List.of(), List.of());
+        Marks noMarks = new Marks(Map.of(), Map.of());
+        return Diagnosis.assess(new Evidence(node, observation, member, Optional.empty(), noLog, Optional.empty(), Optional.empty(), context, noMarks, List.of()), false);
+    }
+
+    private Evidence collect(HealthObservation observation, Context context) {
         List<String> skippedChecks = new ArrayList<>();
         Optional<LocalMember> member = localMember.get();
         if (member.isEmpty()) {
@@ -107,7 +112,7 @@ public final class Diagnostics {
         boolean checkDatabase = change.isEmpty() && mayBeDatabaseCrash(invocation);
         Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, etcdDown, checkDatabase));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
-        return Diagnosis.of(new Evidence(
+        return new Evidence(
                 node,
                 observation,
                 member,
@@ -115,9 +120,7 @@ public final class Diagnostics {
                 log,
                 change,
                 lastOperation.get(),
-                activity,
-                highWaterMarks.get(),
-                skippedChecks));
+                context, highWaterMarks.get(), skippedChecks);
     }
 
     private static boolean mayBeDatabaseCrash(InvocationLog invocation) {

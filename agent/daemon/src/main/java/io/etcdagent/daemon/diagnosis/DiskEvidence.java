@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -460,5 +461,9 @@ record DiskEvidence(
 
     private static String formatUnsigned(long value) {
         return Long.toUnsignedString(value);
+    }
+
+    static UniqueWrites uniqueWrites(Evidence evidence) {
+        return new UniqueWrites(UniqueWrites.Level.NONE, "");
     }
 }

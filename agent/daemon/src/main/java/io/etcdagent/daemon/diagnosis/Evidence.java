@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.cluster.EtcdctlCommand;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
@@ -10,7 +12,6 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -35,7 +36,6 @@ import java.util.stream.Collectors;
  * @param disk the member's data; empty if its location is unknown
  * @param change a file change after etcd exited, which invalidates the log as evidence
  * @param lastOperation the latest operation of this agent
- * @param activity what the agent is doing now; the latest operation may be unfinished although it has ended
  * @param highWaterMarks the log position that each observed member is known to have reached
  * @param skippedChecks the checks that could not be performed, each with the reason
  */
@@ -47,7 +47,7 @@ record Evidence(
         EtcdLog log,
         Optional<FileChange> change,
         Optional<LastOperation> lastOperation,
-        AgentActivity activity,
+        Context context,
         Marks highWaterMarks,
         List<String> skippedChecks) {
 
@@ -119,6 +119,10 @@ record Evidence(
         return observation.cluster();
     }
 
+    ClusterView target() {
+        return context.target();
+    }
+
     List<Member> members() {
         return cluster().members().map(MemberList::members).orElse(List.of());
     }
@@ -171,7 +175,7 @@ record Evidence(
                 .replace("{quoted-unit}", ShellWords.quote(node.unitName()))
                 .replace("{data}", ShellWords.quote(data))
                 .replace("{database}", ShellWords.quote(MemberFiles.databaseFile(data)))
-                .replace("{etcdctl}", NextSteps.etcdctl(this))
+                .replace("{etcdctl}", EtcdctlCommand.of(cluster(), localConfig))
                 .replace("{status}", node.manualCommands().status())
                 .replace("{stop}", node.manualCommands().stop())
                 .replace("{log}", node.manualCommands().log())
@@ -330,37 +334,19 @@ record Evidence(
                         + cluster().members().orElseThrow().clusterId().hex() + ".");
     }
 
-    /**
-     * Met only if the loss of the quorum is proven, because a member that rejects this agent, or that this agent cannot
-     * reach, may still serve other clients.
-     */
     ConditionResult noQuorum() {
-        MemberList list = cluster().members().orElse(null);
-        if (list == null) {
-            return ConditionResult.unknown("Cannot determine the quorum: no member list is available.");
+        Quorum quorum = cluster().quorum();
+        if (quorum == Quorum.SERVING || quorum == Quorum.UNKNOWN) {
+            return ConditionResult.unmet(quorum.describe());
         }
-        int voterCount = list.voters().size();
-        int servingCount = cluster().servingVoters().size();
-        if (servingCount > 0) {
-            return ConditionResult.unmet("The cluster has a quorum: " + servingCount + " of " + voterCount
-                    + " voters serve linearizable reads.");
-        }
-        List<MemberStatus> statuses = List.copyOf(cluster().statusByMember().values());
-        boolean leaderless = !statuses.isEmpty()
-                && statuses.stream().allMatch(status -> status.leader().isNone());
-        return cluster().isMajorityDead() || leaderless
-                ? ConditionResult.met(
-                        "A quorum requires " + list.quorum() + " of " + voterCount + " voters. " + describeVoters(list))
-                : ConditionResult.unmet("The members may have a quorum. " + describeVoters(list));
+        MemberList list = cluster().members().orElseThrow();
+        return ConditionResult.met("A quorum requires " + list.quorum() + " of " + list.voters().size() + " voters. " + describeVoters(list));
     }
 
-    /** Met if no voter serves this agent but the loss of the quorum is unproven. */
+    /** Without a member list, only an etcd that is running shows that the agent's settings are the obstacle. */
     ConditionResult quorumUnknown() {
-        return ConditionResult.metIfPresent(cluster()
-                .members()
-                .filter(list ->
-                        cluster().servingVoters().isEmpty() && !noQuorum().isMet())
-                .map(this::describeVoters));
+        return ConditionResult.of(cluster().quorum() == Quorum.UNKNOWN && (cluster().members().isPresent() || !isUnitInactive()),
+                cluster().members().map(this::describeVoters).orElseGet(() -> "No member list is available: " + cluster().alarmsFailure().orElse("unknown error") + "."));
     }
 
     private String describeVoters(MemberList list) {

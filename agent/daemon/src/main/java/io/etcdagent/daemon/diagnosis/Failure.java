@@ -23,8 +23,8 @@ import org.jspecify.annotations.Nullable;
  * @param exclusions if any of these conditions is met, a more specific failure is reported instead
  * @param description a one-sentence summary of the failure
  * @param explanation background that links the evidence to the description
- * @param advice the next steps, listed before the steps of a recommended recovery
- * @param suggestStart whether to suggest a start as the last step, provided that the data is usable
+ * @param advice the manual fix for a fault of the host. It names no repair command, because the planner selects those
+ * @param retry whether only another attempt can show that the fix has worked
  * @param warning the actions that the operator must avoid
  * @param recovery whether replacing the member fixes the failure, provided that all conditions are met
  */
@@ -39,7 +39,7 @@ record Failure(
         String description,
         @Nullable String explanation,
         List<Advice> advice,
-        boolean suggestStart,
+        boolean retry,
         String warning,
         RecoveryAdvice recovery) {
 
@@ -89,7 +89,7 @@ record Failure(
         private final List<Advice> advice = new ArrayList<>();
         private Kind kind = Kind.CAUSE;
         private List<Condition> exclusions = List.of();
-        private boolean suggestStart;
+        private boolean retry;
         private List<Condition> preconditions = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
         private String description = "";
@@ -159,8 +159,8 @@ record Failure(
             return this;
         }
 
-        Builder suggestStart() {
-            suggestStart = true;
+        Builder thenRetry() {
+            retry = true;
             return this;
         }
 
@@ -176,7 +176,7 @@ record Failure(
                     description,
                     explanation,
                     advice,
-                    suggestStart,
+                    retry,
                     warning,
                     recovery);
         }

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.daemon.cluster.Quorum;
 import static io.etcdagent.daemon.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.diagnosis.Evidence.unitFailure;
@@ -17,7 +20,6 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMEND
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
-import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.discovery.PeerUrlChange;
@@ -50,8 +52,7 @@ final class FailureCatalog {
             "Do not wipe or replace the member: its settings are the cause.";
     private static final String DO_NOT_REPLACE_INTACT_DATA =
             "Do not wipe or replace the member: its data is not the cause.";
-    private static final NextStep ACCEPT_RESTORE =
-            RollbackDetector.acceptStep("If the restore was intended and the restored members are running");
+    
     private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members to work around this.";
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
@@ -66,8 +67,6 @@ final class FailureCatalog {
                     .provenBy(Evidence::stoppedForMaintenance)
                     .describe("{member} was stopped for maintenance by this agent.")
                     .explain("The member stays down until an operator starts it.")
-                    .manualStep("Finish the maintenance.")
-                    .suggestStart()
                     .build(
                             "Do not start {unit} with systemctl, because the disruption record would remain.",
                             NOT_RECOMMENDED),
@@ -75,7 +74,6 @@ final class FailureCatalog {
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
                     .nextStep("Find out why it was masked, then run", "systemctl unmask {quoted-unit}")
-                    .suggestStart()
                     .build("Do not unmask the unit while maintenance on its data is in progress.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
@@ -95,9 +93,6 @@ final class FailureCatalog {
                     .describe("The data of {member} is missing.")
                     .explain(
                             "The data directory was emptied, its volume is not mounted, or the settings point to another path.")
-                    .nextStep(
-                            "If the volume is not mounted, mount it and rerun this command. To check the mount",
-                            "findmnt --target {data}")
                     .build(
                             "Do not start etcd: without its data, it could bootstrap an empty cluster or vote twice.",
                             RECOMMENDED),
@@ -108,7 +103,7 @@ final class FailureCatalog {
                             "Correct the setting, or create the missing path, user or group",
                             "systemctl cat {quoted-unit}")
                     .nextStep("Reload the unit", "systemctl daemon-reload")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.KILLED, BLOCKING)
                     .kind(UNIT_STATE)
@@ -116,7 +111,7 @@ final class FailureCatalog {
                     .describe("{member} is down because its process was killed.")
                     .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
                     .nextStep("Find the cause", "journalctl -k --grep 'out of memory|oom' -n 20; {status}")
-                    .suggestStart()
+                    .thenRetry()
                     .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
@@ -124,8 +119,6 @@ final class FailureCatalog {
                     .describe("systemd timed out waiting for {unit} to become ready.")
                     .explain(
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
-                    .nextStep(NextSteps::diagnoseOthers)
-                    .suggestStart()
                     .build("Do not wipe any data: it is not the cause.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_LIMIT, DEGRADED)
                     .kind(UNIT_STATE)
@@ -133,21 +126,17 @@ final class FailureCatalog {
                     .describe("{unit} has reached its start limit, so systemd no longer restarts it.")
                     .explain("etcd exited too many times in a short period.")
                     .nextStep("Find and fix the cause of the exits", "{log}")
-                    .suggestStart()
+                    .thenRetry()
                     .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
-                    .nextStep("Check when and why it stopped", "{status}")
-                    .suggestStart()
                     .build("Do not replace the member only because it is stopped.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .describe("{member} is down and has not been started since its settings or files changed.")
-                    .nextStep("Check why it last exited", "{log}")
-                    .suggestStart()
                     .build(
                             "Do not replace the member based on errors that were logged before the change.",
                             NOT_RECOMMENDED),
@@ -159,7 +148,6 @@ final class FailureCatalog {
                     .describe("The local etcd has data from a different cluster than the other members.")
                     .explain(
                             "Restoring a snapshot on one host creates a separate cluster. Writes to that cluster exist only in the local data.")
-                    .nextStep(NextSteps::replaceStrayMember)
                     .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
             failure(DiagnosisId.DATA_DIR_NOT_SET, FATAL)
                     .kind(EXIT)
@@ -168,7 +156,7 @@ final class FailureCatalog {
                     .nextStep(
                             "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory",
                             "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
                     .kind(EXIT)
@@ -178,7 +166,7 @@ final class FailureCatalog {
                     .nextStep(
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user",
                             "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
@@ -194,15 +182,7 @@ final class FailureCatalog {
                     .describe("The data of {member} was rolled back and is missing acknowledged writes.")
                     .explain(
                             "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
-                    .manualStep("If the host or its disk was restored, do not restore another member in the same way.")
-                    // An acceptance covers only the listed members.
-                    .nextStep(evidence -> evidence.inMemberList().isUnmet()
-                                    || evidence.localMember()
-                                            .filter(evidence.cluster()::isDownWithQuorum)
-                                            .isPresent()
-                            ? List.of()
-                            : List.of(ACCEPT_RESTORE))
-                    .build(DO_NOT_FORCE, RECOMMENDED),
+                    .nextStep(FailureCatalog::deleteImplausibleClaim).build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
                     .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
@@ -223,8 +203,7 @@ final class FailureCatalog {
                     .describe("The WAL of {member} is corrupt.")
                     .explain("etcd can repair only a torn write at the end of the WAL.")
                     .nextStep(CHECK_DISK)
-                    .nextStep("Inspect the WAL", "etcd-agentctl wal summary --dir {data}")
-                    .build(DO_NOT_WIPE, RECOMMENDED),
+                    .thenRetry().build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.WAL_MISSING, FATAL)
                     .logPatterns(
                             "(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
@@ -232,7 +211,6 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, DiskEvidence::walIncomplete)
                     .describe("A WAL segment of {member} is missing.")
                     .explain("No segment contains the entries that follow the latest snapshot.")
-                    .manualStep("If the WAL files were deleted or moved, check whether they can be restored.")
                     .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.DATABASE_BEHIND_SNAPSHOT, FATAL)
                     .logPatterns("failed to recover v3 backend from snapshot")
@@ -244,7 +222,6 @@ final class FailureCatalog {
                             Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseBehindSnapshot)
                     .describe("The database file of {member} is missing or older than its latest snapshot.")
                     .explain("The usual causes are a power failure or a file that was removed or restored.")
-                    .nextStep("Check its revision", "etcd-agentctl db meta --file {database}")
                     .build("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
             // Precedes DATA_UNREADABLE, because etcd reports a full disk at startup as an inaccessible directory.
             failure(DiagnosisId.DISK_FULL, FATAL)
@@ -253,7 +230,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, DiskEvidence::diskFull)
                     .describe("The file system of {data} is full.")
                     .nextStep("Free up space by deleting files that do not belong to etcd. To check", "df -h {data}")
-                    .suggestStart()
+                    .thenRetry()
                     .build("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
                     .logPatterns("open [^\"]*/member/[^\"]*: permission denied")
@@ -276,7 +253,7 @@ final class FailureCatalog {
                                     "If they differ, return the files to that user (refuses a path with a symbolic link)",
                                     "(cd -P {data} && test \"$PWD\" = {data} && chown -hRP \"$(systemctl show -P User {quoted-unit})\" .)")
                             .optional())
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "read-only file system", "structure needs cleaning")
@@ -307,19 +284,14 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
                     .describe("The database file of {member} is corrupt.")
                     .nextStep(CHECK_DISK)
-                    .nextStep("Inspect the file", "etcd-agentctl db check --file {database}")
-                    .build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
+                    .thenRetry().build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
             failure(DiagnosisId.CORRUPT_AT_START, FATAL)
                     .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
                     .describe(
                             "{member} cannot start because its data differs from that of its peers at the same revision.")
                     .explain("etcd compares hashes at startup (--experimental-initial-corrupt-check).")
                     .nextStep("Compare the other members, using the same --rev for all", "{etcdctl} endpoint hashkv")
-                    .nextStep(new NextStep(
-                                    "If their hashes match",
-                                    "etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
-                            .optional())
-                    .build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
+                    .thenRetry().build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
 
             // Binary, settings and addresses
             failure(DiagnosisId.PORT_IN_USE, FATAL)
@@ -327,7 +299,7 @@ final class FailureCatalog {
                     .describe("Another process is already listening on a port that {member} is configured to use.")
                     .nextStep("Find the process", "ss -ltnp")
                     .nextStep("Stop that process, or change etcd's listen URLs", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
                     .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
@@ -337,13 +309,13 @@ final class FailureCatalog {
                     .nextStep(new NextStep(
                                     "If the peer URL has changed, update the member list", PeerUrlChange.UPDATE_COMMAND)
                             .optional())
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
                     .logPatterns("PEM inputs may have been switched")
                     .describe("The certificate and key files of {member} are swapped.")
                     .nextStep("Swap --cert-file and --key-file", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
@@ -352,7 +324,7 @@ final class FailureCatalog {
                     .explain(
                             "In a config file, the keys are cert-file and key-file under both client-transport-security and peer-transport-security. etcd ignores other names.")
                     .nextStep("Set the certificate and the key", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
                     .logPatterns(
@@ -362,7 +334,7 @@ final class FailureCatalog {
                     .explain(
                             "etcd creates the directory under a temporary name and renames it, which fails for a mount point.")
                     .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_FILES, FATAL)
                     .logPatterns(
@@ -373,14 +345,14 @@ final class FailureCatalog {
                     .logPatterns("could not get certs")
                     .describe("One of etcd's TLS files is missing or unreadable, or the key does not match.")
                     .nextStep("Check the configured files, and make them readable by etcd's user", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("couldn't find local name \"\" in the initial cluster configuration")
                     .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
                     .nextStep("List the member names", "etcd-agentctl members")
                     .nextStep("Correct the settings", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
@@ -390,7 +362,7 @@ final class FailureCatalog {
                             "ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
                     .nextStep("List the peer URLs", "{etcdctl} member list")
                     .nextStep("Correct the settings", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
@@ -410,7 +382,7 @@ final class FailureCatalog {
                                     "etcd-agentctl rollout abort")
                             .optional())
                     .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")
-                    .suggestStart()
+                    .thenRetry()
                     .build(
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide).",
                             NOT_RECOMMENDED),
@@ -422,7 +394,7 @@ final class FailureCatalog {
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
                     .nextStep("Compare the versions", "etcd --version; etcd-agentctl members")
                     .manualStep("Install the version that the other members run.")
-                    .suggestStart()
+                    .thenRetry()
                     .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
 
             // Membership
@@ -431,7 +403,7 @@ final class FailureCatalog {
                     .describe("This etcd version crashes when it applies a member removal a second time.")
                     .explain("This is a bug in etcd 3.3 and 3.5.0 (etcd-io/etcd#13119). The data is intact.")
                     .manualStep("Install a newer patch version, which can use the existing data.")
-                    .suggestStart()
+                    .thenRetry()
                     .build("Do not replace the member before you have tried the upgrade.", OPERATOR_DECISION),
             failure(DiagnosisId.REMOVED, FATAL)
                     .logPatterns("the member has been permanently removed from the cluster")
@@ -439,7 +411,6 @@ final class FailureCatalog {
                     .definedBy(Evidence::notServing, not(Evidence::inMemberList))
                     .describe("{member} was removed from the cluster and cannot rejoin with the same ID.")
                     .explain("A removed member exits with status 0, and systemd may keep restarting it.")
-                    .nextStep(new NextStep("If the removal was intended", "etcd-agentctl leave").optional())
                     .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
             failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
                     .logPatterns("error validating peerURLs .*member count is unequal")
@@ -447,12 +418,7 @@ final class FailureCatalog {
                     .explain(
                             "A joining member validates the setting against the member list, including members that were added but never started.")
                     .nextStep("Compare them", "etcd-agentctl members; {settings}")
-                    .nextStep(new NextStep(
-                                    "List every member in the setting. To remove an obsolete member instead",
-                                    "etcd-agentctl remove MEMBER")
-                            .on(Scope.HEALTHY_HOST)
-                            .optional())
-                    .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
+                    .manualStep("List every member in the setting.").build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logPatterns("PeerURLs: no match found for existing member")
                     .logPatterns("unmatched member while checking PeerURLs")
@@ -479,19 +445,17 @@ final class FailureCatalog {
                     .provenBy(ClusterEvidence::twoClusters)
                     .unless(DiskEvidence::dataFromOtherCluster)
                     .describe("Two clusters are accepting writes, and their data is diverging.")
-                    .nextStep(ClusterEvidence::splitRemedy)
                     .build("Do not restart any member while both clusters are running.", OPERATOR_DECISION),
             failure(DiagnosisId.LOST_WRITES, BLOCKING)
                     .provenBy(ClusterEvidence::lostWrites)
                     .describe("The cluster has lost acknowledged writes.")
-                    .nextStep(ACCEPT_RESTORE)
                     .build(
                             "Do not wipe a member that is down: it may have the last copy of those writes.",
                             OPERATOR_DECISION),
             failure(DiagnosisId.CA_NOT_RELOADED, BLOCKING)
                     .provenBy(ClusterEvidence::staleCa)
                     .describe("The running etcd trusts a different CA than the one on disk.")
-                    .nextStep(ClusterEvidence::staleCaRemedy)
+                    .nextStep(ClusterEvidence::tlsRemedy)
                     .build("Do not restart only one member: the others would reject it.", NOT_RECOMMENDED),
             failure(DiagnosisId.CLUSTER_ID_MISMATCH, BLOCKING)
                     .logPatterns("request cluster ID mismatch")
@@ -502,7 +466,6 @@ final class FailureCatalog {
                     .describe("The local etcd or one of its peers belongs to a different cluster.")
                     .explain(
                             "The cluster ID is derived from the initial members and the token. It differs if the data is from another cluster or the member was started with ETCD_INITIAL_CLUSTER_STATE=new.")
-                    .nextStep(NextSteps::findOtherCluster)
                     .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_ID_MISMATCH, BLOCKING)
                     .kind(DATA)
@@ -514,8 +477,6 @@ final class FailureCatalog {
                     .describe("The other members expect a different member at this node's peer URL.")
                     .explain(
                             "A member that was removed and added again has a new ID. etcd starts with the wrong ID if it uses the old data or the data of another member.")
-                    .nextStep("Compare the IDs", "etcd-agentctl members; {log}")
-                    .nextStep(NextSteps::resolveMemberIdMismatch)
                     .build("Do not run two members on copies of the same data.", OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_NOT_STARTED, DEGRADED)
                     .logPatterns("re-configuration failed due to not enough started members")
@@ -524,7 +485,6 @@ final class FailureCatalog {
                     .logPatterns("started member will be less than quorum")
                     .definedBy(Evidence::unstartedMember)
                     .describe("A member was added but never started, which blocks restarts and recoveries.")
-                    .nextStep(NextSteps::resolveUnstartedMembers)
                     .build("Do not stop another member until this is resolved.", OPERATOR_DECISION),
 
             // TLS
@@ -569,7 +529,7 @@ final class FailureCatalog {
                     .logPatterns("tls: first record does not look like a TLS handshake")
                     .preconditions(Evidence::anyRunningMemberNotServing)
                     .unless(ClusterEvidence::staleCa)
-                    .describe("TLS connections from peers or clients are failing.")
+                    .provenBy(ClusterEvidence::handshakeFails).describe("TLS connections from peers or clients are failing.").nextStep(ClusterEvidence::tlsRemedy)
                     .explain("The side that rejects the certificate logs the reason.")
                     .nextStep(
                             "Read the logs of the other members, and check all certificate dates",
@@ -585,16 +545,14 @@ final class FailureCatalog {
                             "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
                     .nextStep("Check etcd's log, and wait if the member is making progress", "{log}")
                     .manualStep("Check the disk, and the firewall rules for the peer port.")
-                    .nextStep(NextSteps::replaceStalledMember)
-                    .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
+                    .thenRetry().build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_QUORUM, BLOCKING)
                     .logPatterns("failed to publish local member to cluster through raft")
                     .logPatterns("etcdserver: request timed out")
                     .logPatterns("etcdserver: no leader")
                     .logPatterns("stepped down to follower since quorum is not active")
                     .definedBy(Evidence::noQuorum)
-                    .describe("The cluster has no quorum, or this node cannot reach it. Writes are failing.")
-                    .nextStep(NextSteps::restoreQuorum)
+                    .describe(Quorum.UNREACHABLE.describe())
                     .build(
                             "Do not use --force-new-cluster, wipe a member, or start one that has no data.",
                             NOT_RECOMMENDED),
@@ -602,14 +560,9 @@ final class FailureCatalog {
                     .provenBy(Evidence::quorumUnknown)
                     .unless(ClusterEvidence::staleCa)
                     .describe(
-                            "Cannot determine whether the cluster has a quorum: the agent's requests fail on all voters.")
-                    .explain("A member that rejects this agent or is unreachable from it may still serve clients.")
-                    .nextStep(
-                            "If members reject this agent, check its certificate and credentials",
-                            "etcd-agent --check-config")
-                    .nextStep(NextSteps::restoreQuorum)
-                    .build(
-                            "Do not rebuild the cluster until you have confirmed that its quorum is lost.",
+                            Quorum.UNKNOWN.describe())
+                    .nextStep("Set ETCD_AGENT_ENDPOINT, the TLS files, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses", "etcd-agent --check-config").nextStep(ClusterEvidence::tlsRemedy).build(
+                            "Do not replace or rebuild anything until the agent can query the members.",
                             NOT_RECOMMENDED),
             failure(DiagnosisId.CORRUPT, BLOCKING)
                     .logPatterns("etcdserver: corrupt cluster")
@@ -622,19 +575,6 @@ final class FailureCatalog {
                     .unless(Evidence::noServingVoter)
                     .describe(
                             "The members have inconsistent data, and etcd rejects writes until the CORRUPT alarm is disarmed.")
-                    .nextStep("Compare the members", "{etcdctl} endpoint hashkv")
-                    .nextStep(new NextStep("If one member differs from the majority, run on its host", "{stop}")
-                            .optional())
-                    .nextStep(new NextStep("When the hashes of all running members match", "{etcdctl} alarm disarm")
-                            .optional())
-                    .nextStep(new NextStep(
-                                    "Replace the stopped member. On its host",
-                                    "etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
-                            .optional())
-                    .nextStep(new NextStep(
-                                    "If there is no majority, stop all members except the one whose data you want to keep, and run on its host",
-                                    "etcd-agentctl rebuild --dry-run")
-                            .optional())
                     .build("Do not disarm the alarm while the inconsistent member is running.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_SPACE, BLOCKING)
                     .logPatterns("mvcc: database space exceeded")
@@ -644,15 +584,10 @@ final class FailureCatalog {
                     // The alarm cannot be cleared until one of two clusters has been discarded.
                     .unless(Evidence::noServingVoter, ClusterEvidence::twoClusters)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
-                    .nextStep(NextSteps::repairOthersFirst)
-                    .nextStep("Preview the compaction and defragmentation", "etcd-agentctl alarms clear --dry-run")
-                    .nextStep("Clear the alarm", "etcd-agentctl alarms clear")
                     .build("Do not raise the quota until you know what is using the space.", NOT_RECOMMENDED),
             failure(DiagnosisId.MEMBER_ABSENT, DEGRADED)
                     .provenBy(ClusterEvidence::memberAbsent)
                     .describe("Another member has been down for a long time, which blocks restarts.")
-                    .nextStep(NextSteps::diagnoseOthers)
-                    .nextStep(ClusterEvidence::absenceRemedy)
                     .build("Do not remove the member if it can still be started.", NOT_RECOMMENDED),
             failure(DiagnosisId.MEMBER_FLAPPING, DEGRADED)
                     .provenBy(ClusterEvidence::memberFlapping)
@@ -672,7 +607,6 @@ final class FailureCatalog {
                     .preconditions(Evidence::otherMemberNotServing)
                     .unless(Evidence::noServingVoter, ClusterEvidence::memberAbsent)
                     .describe("etcd cannot reach another member.")
-                    .nextStep(NextSteps::diagnoseOthers)
                     .build("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
             failure(DiagnosisId.SLOW_DISK, HINT)
                     .logPatterns("failed to send out heartbeat on time")
@@ -692,7 +626,7 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
                     .nextStep("Correct the error shown in the log line", "{settings}")
-                    .suggestStart()
+                    .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
                     .kind(FALLBACK)
@@ -701,11 +635,7 @@ final class FailureCatalog {
                     .manualStep(
                             "If etcd was just upgraded, reinstall the previous version instead of replacing the member.")
                     .nextStep("Check the database file", "etcd-agentctl db check --file {database}")
-                    .nextStep(new NextStep(
-                                    "Only if etcd crashes at every start, replace the member",
-                                    "etcd-agentctl recover --override data-unusable --reason 'crash at start'")
-                            .onlyIf(NextStep.Condition.LOSS_ACCEPTED))
-                    .build(DO_NOT_WIPE, OPERATOR_DECISION),
+                    .thenRetry().build(DO_NOT_WIPE, OPERATOR_DECISION),
             failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedWithError)
@@ -715,13 +645,40 @@ final class FailureCatalog {
                     .nextStep("Read the preceding log lines", "{log}")
                     .manualStep(
                             "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
-                    .suggestStart()
+                    .thenRetry()
                     .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 
     /** Rejected clients are routine and not a failure. Since 3.5, etcd's message distinguishes clients from peers. */
     private static final String REJECTED_CLIENT = "rejected connection on client endpoint";
 
     private FailureCatalog() {}
+
+    /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
+    static Failure of(PreflightFinding finding, boolean healthy) {
+        if (finding.kind() == PreflightFinding.Kind.START_BLOCKED) {
+            return failure(DiagnosisId.START_BLOCKED, FATAL).describe(finding.message())
+                    .build("Do not remove that directory: without data, etcd could bootstrap a new cluster.", RECOMMENDED);
+        }
+        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
+        Failure.Builder entry = failure(
+                        finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED ? DiagnosisId.VOLUME_NOT_MOUNTED : DiagnosisId.PREFLIGHT,
+                        finding.blocksStart() ? FATAL : DEGRADED)
+                .describe(finding.message());
+        if (!healthy && finding.blocksRestart() && !finding.blocksStart() && finding.kind() != PreflightFinding.Kind.PEER_URL_MISMATCH) {
+            entry.thenRetry();
+        }
+        return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> finding.nextSteps()))
+                .build(finding.blocksRestart() ? "Do not start or restart etcd, or reboot this host, until this is fixed." : "Do not replace the member because of this.",
+                        unusableData ? OPERATOR_DECISION : NOT_RECOMMENDED);
+    }
+
+    private static List<NextStep> deleteImplausibleClaim(Evidence evidence) {
+        return DiskEvidence.implausibleRollbackClaim(evidence).stream()
+                .map(claim -> new NextStep("The cluster has not reached that position, so the key was forged or restored from a backup. To delete it",
+                        "{etcdctl} del " + ShellWords.quote(claim.key())))
+                .toList();
+    }
+
 
     private static Failure.Builder failure(DiagnosisId id, Severity severity) {
         return new Failure.Builder(id, severity);

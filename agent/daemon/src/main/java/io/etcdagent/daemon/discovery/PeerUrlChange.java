@@ -51,6 +51,9 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
     }
 
     private static boolean isPossibleAlias(String host, String other) {
+        if (host.equals("localhost")) {
+            return other.startsWith("127.") || other.equals("[::1]");
+        }
         // A name may also be the short form of the other one.
         return IP_ADDRESS.matcher(host).matches() != IP_ADDRESS.matcher(other).matches()
                 || (host + ".").regionMatches(true, 0, other + ".", 0, Math.min(host.length(), other.length()) + 1);
@@ -60,6 +63,10 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
     public String describe() {
         return "The member list has the peer URL " + join(member.peerUrls()) + " for " + member.label() + ", but "
                 + configuredUrls.source() + " is " + join(configuredUrls.value()) + ".";
+    }
+
+    public String joinConfiguredUrls() {
+        return join(configuredUrls.value());
     }
 
     private static String join(List<URI> urls) {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
@@ -12,7 +13,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
-import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -23,7 +23,7 @@ import java.util.Set;
  */
 public final class DiskSpaceGate {
 
-    private static final String CLEAR_ALARMS_COMMAND = "etcd-agentctl alarms clear";
+    
     private static final String FREE_SPACE_REMEDY = "Free up disk space or grow the file system.";
 
     private DiskSpaceGate() {}
@@ -56,7 +56,7 @@ public final class DiskSpaceGate {
             MemberObservation observation, boolean isLocal, OptionalLong freeBytes) {
         Member member = observation.member();
         long requiredBytes = observation.status().orElseThrow().defragmentSpaceBytes();
-        NextStep clearOnHost = GateMessages.runOn(List.of(member), CLEAR_ALARMS_COMMAND);
+        NextStep clearOnHost = Steps.CLEAR_ALARM.withPurpose("").on(member.hostName());
         if (freeBytes.isPresent()) {
             return compare(member.label(), requiredBytes, freeBytes.getAsLong(), clearOnHost)
                     .toView(GateId.DISK_SPACE);
@@ -65,7 +65,7 @@ public final class DiskSpaceGate {
                 (isLocal ? "Check the free space on this host" : "If that host has no agent, check its free space")
                         + ", then run",
                 "etcdctl --endpoints " + observation.endpoint().orElseThrow() + " --command-timeout 1h defrag");
-        NextStep clear = new NextStep("After that", CLEAR_ALARMS_COMMAND);
+        NextStep clear = Steps.CLEAR_ALARM.withPurpose("After that");
         String evidence = describeUnknownSpace(member.label(), requiredBytes);
         GateResult result =
                 isLocal ? fail(evidence, defragment, clear) : fail(evidence, clearOnHost, defragment, clear);

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.gates;
 
 import static io.etcdagent.daemon.gates.Gate.hard;
-import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
 import static io.etcdagent.daemon.gates.GateMessages.join;
@@ -10,14 +9,11 @@ import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -60,7 +56,7 @@ public final class NospaceGates {
 
     private static GateResult clusterReachable(ClusterView cluster) {
         return findReadError(cluster)
-                .map(error -> fail("Cannot read the alarms: " + error + ".", "Restore the quorum first.", CHECK_HEALTH))
+                .map(error -> fail("Cannot read the alarms: " + error + ".", "Restore the quorum first."))
                 .orElseGet(() -> pass("The cluster has a quorum, and its alarms are readable."));
     }
 
@@ -96,21 +92,15 @@ public final class NospaceGates {
      */
     private static GateResult allMembersHealthy(ClusterView cluster) {
         List<String> problems = new ArrayList<>();
-        List<NextStep> steps = new ArrayList<>(List.of(CHECK_HEALTH));
+        
         for (Member member : cluster.members().orElseThrow().members()) {
             cluster.unavailableReason(member).ifPresent(problems::add);
-            if (!cluster.isListStale() && cluster.liveness(member) != Liveness.ALIVE) {
-                // The alarm blocks the recovery of that member, so only its removal breaks the deadlock.
-                steps.add(new NextStep(
-                                "If " + member.label() + " cannot be started with its data",
-                                MemberAdvice.removeCommand(cluster, member))
-                        .onlyIf(NextStep.Condition.LOSS_ACCEPTED));
-            }
+            
         }
         if (cluster.isListStale()) {
             problems.add("The member list is not confirmed by a quorum");
         }
-        return problems.isEmpty() ? pass("All members are serving.") : fail(joinSentences(problems), steps);
+        return problems.isEmpty() ? pass("All members are serving.") : fail(joinSentences(problems));
     }
 
     /**

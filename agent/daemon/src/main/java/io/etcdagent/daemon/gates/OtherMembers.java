@@ -1,18 +1,14 @@
 package io.etcdagent.daemon.gates;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.protocol.NextStep;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Stream;
 
 /**
  * The members that must keep the cluster available while the local member is down.
@@ -50,31 +46,9 @@ record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView c
                 .toList());
     }
 
-    NextStep diagnoseUnhealthyVoters() {
-        List<Member> unhealthy = unhealthyVoters();
-        return unhealthy.isEmpty()
-                ? GateMessages.CHECK_HEALTH
-                : GateMessages.runOn(unhealthy, "etcd-agentctl diagnose");
-    }
-
-    /**
-     * Fails if the cluster has lost writes, which makes all of its members unhealthy. The other agents may not know of
-     * the loss, so the steps are for this host.
-     */
+    /** Fails if the cluster has lost writes, which makes all of its members unhealthy. */
     Optional<GateResult> checkLostWrites() {
-        return cluster.dataLoss()
-                .cluster()
-                .map(loss -> GateResult.fail(
-                        loss, NextStep.diagnose(), RollbackDetector.acceptStep("To continue without the lost writes")));
-    }
-
-    /** Returns the diagnosis step, followed by the steps for the voters whose host may be permanently lost. */
-    NextStep[] repairUnhealthyVoters() {
-        return Stream.concat(
-                        Stream.of(diagnoseUnhealthyVoters()),
-                        unhealthyVoters().stream()
-                                .flatMap(member -> MemberAdvice.unreachableMemberSteps(cluster, member).stream()))
-                .toArray(NextStep[]::new);
+        return cluster.dataLoss().cluster().map(loss -> GateResult.fail(loss));
     }
 
     /**

@@ -1,19 +1,16 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
-import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.StopGates.StopContext;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.preflight.PreflightReport.PeerSettings;
-import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -74,45 +71,18 @@ public final class PeerUrlGates {
     }
 
     private static Gate<StopContext> adapt(Gate<StopContext> gate) {
-        return switch (gate.id()) {
-            case CLUSTER_REACHABLE ->
-                Gate.hard(gate.id(), context -> withStartAdvice(gate.evaluator().apply(context), context));
-            case NO_OTHER_DISRUPTION ->
-                Gate.hard(gate.id(), context -> RemovalGates.noOtherDisruption(context.record()));
-            default -> gate;
-        };
-    }
-
-    /**
-     * Suggests starting the local member, because the update needs a quorum that may depend on it. etcd can start with
-     * an outdated peer URL. A rolled-back member must be replaced instead.
-     */
-    private static GateResult withStartAdvice(GateResult result, StopContext context) {
-        HealthObservation observation = context.observation();
-        boolean down = observation.unit().map(UnitState::isDown).orElse(false);
-        ClusterView cluster = observation.cluster();
-        boolean rolledBack = cluster.localId()
-                .filter(cluster.rolledBackMembers()::containsKey)
-                .isPresent();
-        return down && cluster.isListStale() && !rolledBack
-                ? result.withAdvice(
-                        new NextStep("To restore the quorum, start the local member first", "etcd-agentctl start"),
-                        CHECK_HEALTH)
-                : result;
+        return gate.id() == GateId.NO_OTHER_DISRUPTION ? Gate.hard(gate.id(), context -> RemovalGates.noOtherDisruption(context.record())) : gate;
     }
 
     private static GateResult peerUrl(ClusterView cluster, Optional<PeerSettings> settings) {
         Member local = cluster.localMember().orElse(null);
         if (local == null) {
-            return fail("Cannot determine the local member.", CHECK_HEALTH).withCause(GateId.CLUSTER_REACHABLE);
+            return fail("Cannot determine the local member.").withCause(GateId.CLUSTER_REACHABLE);
         }
         if (local.learner()) {
             return fail(
                     local.label() + " is a learner, which some etcd versions would promote during the update.",
-                    new NextStep("Remove the learner", "etcd-agentctl leave"),
-                    new NextStep(
-                            "Then add this host with its new address",
-                            MemberAdvice.joinCommand(cluster.servingVoters())));
+                    Steps.LEAVE.withPurpose("Remove the learner"), Steps.join(cluster.servingVoters()).withPurpose("Then add this host with its new address"));
         }
         if (settings.isEmpty()) {
             return fail(
@@ -128,9 +98,7 @@ public final class PeerUrlGates {
                 return fail(
                         "The peer URL " + join(other.peerUrls()) + " belongs to " + other.label() + ".",
                         CHECK_CONFIG,
-                        new NextStep(
-                                        "If that member is permanently lost",
-                                        "etcd-agentctl remove " + other.id().hex())
+                        Steps.remove("If that member is permanently lost", other.id())
                                 .onlyIf(NextStep.Condition.HOST_LOST));
             }
         }

@@ -10,6 +10,7 @@ import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
@@ -17,7 +18,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.ConfiguredMember.Membership;
+import io.etcdagent.daemon.assessment.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -212,7 +213,7 @@ public final class RecoverGates {
                     + " has already been removed. A new member would be added.");
         }
         if (membership instanceof Membership.Ambiguous ambiguous) {
-            return fail("Cannot identify the local member. " + ambiguous.reason(), ambiguous.nextStep());
+            return fail("Cannot identify the local member. " + ambiguous.reason());
         }
         Member entry = membership.entry().orElseThrow();
         if (entry.isStarted()) {

@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
-import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.StopGates.LockState;
@@ -20,7 +20,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.NextStep.Scope;
 import java.util.Collections;
 import java.util.List;
@@ -73,7 +72,7 @@ public final class RemovalGates {
         private GateResult evaluate(Function<OtherMembers, GateResult> evaluator) {
             Optional<Member> member = findMember(cluster, nameOrId);
             if (member.isEmpty() || cluster.isListStale()) {
-                return fail("Cannot determine the remaining members.", CHECK_HEALTH)
+                return fail("Cannot determine the remaining members.")
                         .withCause(cluster.isListStale() ? GateId.CLUSTER_REACHABLE : GateId.MEMBER_IDENTIFIED);
             }
             return evaluator.apply(new OtherMembers(cluster.members().orElseThrow(), member, cluster));
@@ -92,9 +91,8 @@ public final class RemovalGates {
 
     private static GateResult clusterReachable(RemovalContext context) {
         ClusterView cluster = context.cluster();
-        return OtherClusterDetector.findConflict(cluster, context.unit())
-                .map(conflict -> fail(conflict.cause(), conflict.nextSteps()))
-                .or(() -> StopGates.checkMemberList(cluster, context.unit()))
+        return cluster.describeOtherClusters().map(conflict -> fail(conflict))
+                .or(() -> StopGates.checkMemberList(cluster))
                 .orElseGet(() -> pass(
                         "Cluster " + cluster.members().orElseThrow().clusterId().hex() + " has a quorum."));
     }
@@ -118,7 +116,7 @@ public final class RemovalGates {
         return member.isPresent() && member.equals(context.cluster().localMember())
                 ? fail(
                         member.get().label() + " is the local member.",
-                        new NextStep("To remove it", "etcd-agentctl leave").optional())
+                        Steps.LEAVE.withPurpose("To remove it"))
                 : memberIdentified(context);
     }
 
@@ -136,15 +134,13 @@ public final class RemovalGates {
         if (cluster.status(member.id()).isEmpty()) {
             return fail(
                     "A process is listening at the address of " + member.label() + ".",
-                    new NextStep("If it is that member", "etcd-agentctl leave")
-                            .on(member.hostName())
-                            .optional(),
+                    Steps.LEAVE.withPurpose("If it is that member")
+                            .on(member.hostName()),
                     stopEtcd);
         }
         return fail(
                         member.label() + " is running.",
-                        GateMessages.runOn(List.of(member), "etcd-agentctl leave")
-                                .optional(),
+                        Steps.LEAVE.withPurpose("").on(member.hostName()),
                         stopEtcd)
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
@@ -178,17 +174,7 @@ public final class RemovalGates {
         if (others.cluster().alarms().stream().noneMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
             return pass("No NOSPACE alarm is active.");
         }
-        Member member = others.local().orElseThrow();
-        String evidence = "The NOSPACE alarm prevents the agent from taking the restart lock.";
-        String clearAlarms = "etcd-agentctl alarms clear";
-        return others.cluster().liveness(member) == Liveness.ALIVE
-                ? fail(evidence, new NextStep("To clear it", clearAlarms))
-                : fail(
-                        evidence,
-                        new NextStep(
-                                "To remove the member without the lock",
-                                "etcdctl member remove " + member.id().hex()),
-                        new NextStep("Then clear the alarm", clearAlarms));
+        return fail("The NOSPACE alarm prevents the agent from taking the restart lock.");
     }
 
     /** Unlike a stop, a removal also reduces the quorum size, so a two-member cluster can shrink without an outage. */
@@ -196,30 +182,18 @@ public final class RemovalGates {
         Member member = others.local().orElseThrow();
         if (others.voters().isEmpty()) {
             return fail(
-                    member.label() + " is the last voter, so its removal would destroy the cluster.",
-                    new NextStep("To see how to add another member first", "etcd-agentctl join --help"));
+                    member.label() + " is the last voter, so its removal would destroy the cluster.", "Add another member first.");
         }
         OtherMembers remaining =
                 new OtherMembers(others.memberList().without(member.id()), Optional.empty(), others.cluster());
         return remaining.hasQuorum()
                 ? pass(remaining.describeQuorum())
-                : fail(remaining.describeQuorum() + " " + others.describeUnhealthyVoters(), repairSteps(others));
+                : fail(remaining.describeQuorum() + " " + others.describeUnhealthyVoters());
     }
 
     private static GateResult othersHealthy(OtherMembers others) {
         GateResult result = StopGates.othersHealthy(others);
-        return result.passed() ? result : result.withAdvice(repairSteps(others)).withCause(GateId.REMAINING_QUORUM);
-    }
-
-    private static NextStep[] repairSteps(OtherMembers others) {
-        Stream<NextStep> removals = others.unhealthyVoters().stream()
-                .filter(voter -> others.cluster().liveness(voter) != Liveness.ALIVE)
-                .map(voter -> new NextStep(
-                                "If " + voter.label() + " is permanently lost, remove it first",
-                                "etcd-agentctl remove " + voter.id().hex())
-                        .onlyIf(Condition.HOST_LOST));
-        return Stream.concat(Stream.of(others.diagnoseUnhealthyVoters()), removals)
-                .toArray(NextStep[]::new);
+        return result.passed() ? result : result.withCause(GateId.REMAINING_QUORUM);
     }
 
     /** A variant of the stop gate for operations that may reuse the disruption record of the affected member. */
@@ -274,9 +248,7 @@ public final class RemovalGates {
 
     /** Returns the alternative to {@code leave} for a host on which the agent cannot move the data aside. */
     public static NextStep removeFromAnotherHost(MemberId member) {
-        return new NextStep(
-                        "Alternatively, stop and disable etcd here. To remove the member",
-                        "etcd-agentctl remove " + member.hex())
+        return Steps.remove("Alternatively, stop and disable etcd here. To remove the member", member)
                 .on(Scope.HEALTHY_HOST)
                 .optional();
     }

@@ -1,26 +1,22 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.cluster.Quorum;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_CATCH_UP;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
-import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateMessages.ENDPOINT_STATUS_COMMAND;
-import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
-import static io.etcdagent.daemon.gates.GateMessages.UNLOCK;
 import static io.etcdagent.daemon.gates.GateMessages.join;
 import static io.etcdagent.daemon.gates.GateMessages.joinSentences;
 import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.etcd.Member;
@@ -53,7 +49,7 @@ public final class StopGates {
             hard(
                     GateId.CLUSTER_REACHABLE,
                     context -> clusterReachable(
-                            context.cluster(), context.manualCommands().unit())),
+                            context.cluster())),
             hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
             hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersHealthy)),
             hard(
@@ -102,7 +98,7 @@ public final class StopGates {
         private GateResult evaluateOthers(Function<OtherMembers, GateResult> evaluator) {
             Optional<Member> local = cluster().localMember();
             if (local.isEmpty()) {
-                return fail("Cannot determine the other members.", CHECK_HEALTH).withCause(GateId.CLUSTER_REACHABLE);
+                return fail("Cannot determine the other members.").withCause(GateId.CLUSTER_REACHABLE);
             }
             return evaluator.apply(new OtherMembers(cluster().members().orElseThrow(), local, cluster()));
         }
@@ -167,32 +163,27 @@ public final class StopGates {
     /**
      * Passes if the member list can be trusted and contains the local member, and all responses are from one cluster.
      */
-    private static GateResult clusterReachable(ClusterView cluster, String unit) {
-        Optional<GateResult> failure = OtherClusterDetector.findConflict(cluster, unit)
-                .map(conflict -> fail(conflict.cause(), conflict.nextSteps()))
+    private static GateResult clusterReachable(ClusterView cluster) {
+        Optional<GateResult> failure = cluster.describeOtherClusters().map(conflict -> fail(conflict))
                 .or(() -> checkClientTls(cluster))
-                .or(() -> checkMemberList(cluster, unit));
+                .or(() -> checkMemberList(cluster));
         if (failure.isPresent()) {
             return failure.get();
         }
         MemberList list = cluster.members().orElseThrow();
         if (cluster.localId().isEmpty()) {
             return fail(
-                    "The local etcd has not responded yet, so its member ID is unknown.",
-                    CHECK_HEALTH,
-                    NextStep.diagnose());
+                    "The local etcd has not responded yet, so its member ID is unknown.");
         }
         Optional<Member> local = cluster.localMember();
         if (local.isEmpty()) {
             return fail(
                     "The local member " + cluster.localId().get().hex() + " is not in the member list of cluster "
-                            + list.clusterId().hex() + ": " + labels(list.members()) + ".",
-                    CHECK_HEALTH,
-                    NextStep.diagnose());
+                            + list.clusterId().hex() + ": " + labels(list.members()) + ".");
         }
         List<MemberStatus> statuses = cluster.statuses().toList();
         if (statuses.isEmpty()) {
-            return fail("No member responded.", CHECK_HEALTH, NextStep.diagnose());
+            return fail("No member responded.");
         }
         List<MemberStatus> mismatches = statuses.stream()
                 .filter(status -> !status.clusterId().equals(list.clusterId()))
@@ -214,7 +205,7 @@ public final class StopGates {
 
     private static Optional<GateResult> checkClientTls(ClusterView cluster) {
         return cluster.isMajorityFailingTls()
-                ? TlsAdvice.forClients(cluster).map(advice -> fail(advice.cause(), CHECK_HEALTH))
+                ? TlsAdvice.forClients(cluster).map(advice -> fail(advice.cause()))
                 : Optional.empty();
     }
 
@@ -224,25 +215,22 @@ public final class StopGates {
      * invalidate them. The check also fails if this agent cannot parse a high-water record, because that record may
      * indicate a rollback.
      */
-    static Optional<GateResult> checkMemberList(ClusterView cluster, String unit) {
+    static Optional<GateResult> checkMemberList(ClusterView cluster) {
         if (cluster.clusterMismatch().isPresent()) {
-            return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe(), mismatch.nextSteps(unit)));
+            return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe()));
         }
         if (cluster.members().isEmpty()) {
             return Optional.of(fail(
-                    "Cannot read the member list from any member, and there is no cached copy.",
-                    CHECK_HEALTH,
-                    NextStep.diagnose()));
+                    "Cannot read the member list from any member, and there is no cached copy."));
         }
         if (cluster.isListStale()) {
             return Optional.of(fail(
-                    "The cluster has no quorum. Quorum was last confirmed "
-                            + cluster.listAge().toSeconds() + " s ago.",
-                    CHECK_HEALTH));
+                    (cluster.quorum() == Quorum.SERVING ? "The members disagree." : cluster.quorum().describe()) + " The member list was last confirmed "
+                            + cluster.listAge().toSeconds() + " s ago."));
         }
         return cluster.dataLoss()
                 .describeUnsupportedKey()
-                .map(reason -> fail(reason, InvalidValueScanner.COMPARE_VERSIONS, CHECK_HEALTH));
+                .map(reason -> fail(reason, InvalidValueScanner.COMPARE_VERSIONS));
     }
 
     /** An unstarted member can increase the quorum size without being able to vote. */
@@ -253,11 +241,7 @@ public final class StopGates {
         return unstartedMembers.isEmpty()
                 ? pass("All " + members.size() + " members have joined.")
                 : fail(
-                                "Added but never started: " + labels(unstartedMembers) + ".",
-                                new NextStep(
-                                        "Start etcd on that host, or remove the member",
-                                        "etcd-agentctl remove "
-                                                + unstartedMembers.get(0).id().hex()))
+                                "Added but never started: " + labels(unstartedMembers) + ".")
                         .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
@@ -269,19 +253,7 @@ public final class StopGates {
                             ? "There is no other voter."
                             : "Healthy: " + labels(others.voters()) + ".");
         }
-        List<Member> rolledBackVoters = others.voters().stream()
-                .filter(member -> others.cluster().rolledBackMembers().containsKey(member.id()))
-                .filter(member -> !others.cluster().isDownWithQuorum(member))
-                .toList();
-        if (rolledBackVoters.isEmpty()) {
-            return fail(others.describeUnhealthyVoters(), others.repairUnhealthyVoters());
-        }
-        return fail(
-                others.describeUnhealthyVoters()
-                        + " A rolled-back member may be missing acknowledged writes and may have voted twice.",
-                others.diagnoseUnhealthyVoters(),
-                RollbackDetector.acceptStep("If the restore was intended")
-                        .on(rolledBackVoters.get(0).hostName()));
+        return fail(others.describeUnhealthyVoters());
     }
 
     /**
@@ -296,7 +268,7 @@ public final class StopGates {
         boolean outageUnavoidable =
                 voterCount > 0 && voterCount <= 2 && others.unhealthyVoters().isEmpty();
         if (!outageUnavoidable) {
-            return fail(others.describeQuorum(), others.diagnoseUnhealthyVoters());
+            return fail(others.describeQuorum());
         }
         return allowOutage
                 ? pass(others.describeQuorum() + " The operator accepted an outage until this member has restarted.")
@@ -314,7 +286,7 @@ public final class StopGates {
      */
     static GateResult noAlarm(ClusterView cluster, Set<String> toleratedKinds) {
         if (cluster.alarmsFailure().isPresent()) {
-            return fail("Cannot read the alarms: " + cluster.alarmsFailure().get() + ".", SHOW_ALARMS)
+            return fail("Cannot read the alarms: " + cluster.alarmsFailure().get() + ".")
                     .withCause(GateId.CLUSTER_REACHABLE);
         }
         if (cluster.alarms().isEmpty()) {
@@ -323,7 +295,7 @@ public final class StopGates {
         String alarms = join(cluster.alarms(), alarm -> alarm.kind() + " on " + cluster.label(alarm.member()));
         return cluster.alarms().stream().allMatch(alarm -> toleratedKinds.contains(alarm.kind()))
                 ? pass("Active alarms that do not affect this member: " + alarms + ".")
-                : fail("Active alarms: " + alarms + ".", SHOW_ALARMS);
+                : fail("Active alarms: " + alarms + ".");
     }
 
     /** A learner puts load on the leader while it catches up, and its promotion changes the quorum size. */
@@ -338,12 +310,9 @@ public final class StopGates {
         if (joiningMembers.isEmpty()) {
             return pass("No other member is joining.");
         }
-        String id = joiningMembers.get(0).id().hex();
+        
         return fail(
-                        "Members that have not finished joining: " + labels(joiningMembers) + ".",
-                        new NextStep("To promote the member once it has caught up", "etcdctl member promote " + id),
-                        new NextStep("If it is not needed, stop its etcd and run", "etcd-agentctl remove " + id)
-                                .optional())
+                        "Members that have not finished joining: " + labels(joiningMembers) + ".")
                 // If a disruption record exists, an agent is adding the member and the operator must not intervene.
                 .withCause(GateId.NO_OTHER_DISRUPTION);
     }
@@ -360,7 +329,7 @@ public final class StopGates {
     static GateResult agreedLeader(OtherMembers others, GateId unreachableCause) {
         Map<Member, MemberId> leaders = others.leaders();
         if (leaders.isEmpty()) {
-            return fail("Cannot determine the leader: no other member responded.", CHECK_HEALTH)
+            return fail("Cannot determine the leader: no other member responded.")
                     .withCause(unreachableCause);
         }
         MemberId leaderId = leaders.values().iterator().next();
@@ -427,8 +396,7 @@ public final class StopGates {
         }
         Member member = flapping.get(0);
         return fail(
-                MemberAdvice.describeFlapping(cluster, member).orElseThrow() + " The quorum would depend on it.",
-                MemberAdvice.flappingSteps(cluster, member).toArray(NextStep[]::new));
+                cluster.connectivity().describeFlapping( member).orElseThrow() + " The quorum would depend on it.");
     }
 
     /** Passes if no other member is down for maintenance. */
@@ -448,15 +416,12 @@ public final class StopGates {
         if (record instanceof RecordState.OwnedByOther other) {
             // If the cluster is split, the owner may belong to the other cluster and cannot remove this record.
             return fail(
-                            other.description() + ".",
-                            new NextStep("To inspect the disruption record", "etcd-agentctl lock"),
-                            UNLOCK)
+                            other.description() + ".")
                     .withCause(GateId.CLUSTER_REACHABLE);
         }
         return fail(
                         "Cannot read the disruption record: " + ((RecordState.Unknown) record).reason() + ".",
-                        SHOW_LOCK,
-                        CHECK_HEALTH)
+                        SHOW_LOCK)
                 .withCause(GateId.CLUSTER_REACHABLE);
     }
 
@@ -486,8 +451,7 @@ public final class StopGates {
         }
         return fail(
                         "Cannot read the restart lock: " + ((LockState.Unknown) lock).reason() + ".",
-                        SHOW_LOCK,
-                        CHECK_HEALTH)
+                        SHOW_LOCK)
                 .withCause(GateId.CLUSTER_REACHABLE);
     }
 

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -310,7 +311,7 @@ final class CrashRecovery {
             return neverStopped
                     ? startAndVerify(state)
                     : pendingMaintenance(
-                            disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
+                            disruption, Notice.of(disruption.describe()).withNext(Steps.START));
         }
         // If the operation has finished but its record remains, the undo failed to remove the record.
         boolean undone = sameOperation && running == null;
@@ -407,7 +408,7 @@ final class CrashRecovery {
     private static PendingWork pendingExternalStop(String memberLabel) {
         return new PendingWork.Maintenance(Notice.of(memberLabel + " was stopped externally before it became healthy.")
                 .withDetail("No other member can be stopped until this one is started.")
-                .withNext(NextCommands.START));
+                .withNext(Steps.START));
     }
 
     private PendingWork holdDown(String memberLabel, String reason) {
@@ -463,7 +464,7 @@ final class CrashRecovery {
             // If a previous stop keeps the member down, a start request must be accepted, because the quorum may depend
             // on this member.
             return replacement.keepsMemberDown()
-                    ? new PendingWork.Maintenance(notice.withNext(NextCommands.START))
+                    ? new PendingWork.Maintenance(notice.withNext(Steps.START))
                     : new PendingWork.MemberUnhealthy(notice);
         }
     }
@@ -571,7 +572,7 @@ final class CrashRecovery {
             return complete(state, true);
         }
         if (idle == null || !idle.isActive()) {
-            return new PendingWork.Maintenance(notice.withNext(NextCommands.START), /* guarded= */ true);
+            return new PendingWork.Maintenance(notice.withNext(Steps.START), /* guarded= */ true);
         }
         List<GateView> failedGates = lifecycle
                 .newRecoveryStart(state.node(), state.running(), timer, new LoggingListener())
@@ -655,7 +656,7 @@ final class CrashRecovery {
     private static Notice describeStop(String memberLabel, OperationCheckpoint stop) {
         Notice notice = stop.kind().isMaintenanceStop()
                 ? Notice.of(memberLabel + " has been stopped for maintenance since " + stop.startedAt() + ".")
-                        .withNext(NextCommands.START)
+                        .withNext(Steps.START)
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
                         .withNext(NextCommands.RELEASE_REBOOT_LOCK);
         return notice.withDetail("Operation " + stop.operationId() + " was requested by " + stop.requestedBy()

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -13,8 +13,6 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.UnlockRequest;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -82,7 +80,7 @@ public final class DisruptionUnlocker {
                                 + ", whose operation may still be in progress.")
                         .withNext(UnlockRequest.step(operationId, disruption.host()))
                         .withNext(UnlockRequest.forceStep(operationId, disruption.host()));
-                throw refusal(withAbsenceSteps(notice, disruption));
+                throw refusal(notice);
             }
             refuseIfStillDisrupted(disruption, label);
         }
@@ -93,16 +91,6 @@ public final class DisruptionUnlocker {
                 requestedBy,
                 reason,
                 disruption.describe());
-    }
-
-    private Notice withAbsenceSteps(Notice notice, Disruption disruption) {
-        ClusterView cluster = observer.observeCluster();
-        List<NextStep> steps = new ArrayList<>(notice.next());
-        cluster.members().stream()
-                .flatMap(list -> list.members().stream())
-                .filter(member -> member.id().hex().equals(disruption.memberId()))
-                .forEach(member -> steps.addAll(MemberAdvice.unreachableMemberSteps(cluster, member)));
-        return new Notice(notice.summary(), notice.details(), steps);
     }
 
     private static RequestRefusedException refusal(Notice notice) {
@@ -128,7 +116,7 @@ public final class DisruptionUnlocker {
     private void refuseIfStillDisrupted(Disruption disruption, String label) throws RequestRefusedException {
         if (disruption.kind().isMaintenanceStop()) {
             throw refusal(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
-                    .withNext(NextCommands.START));
+                    .withNext(Steps.START));
         }
         if (disruption.kind() == OperationKind.REBOOT_LOCK
                 && operations.pendingWork() instanceof PendingWork.Maintenance maintenance) {
@@ -159,7 +147,7 @@ public final class DisruptionUnlocker {
                     disruption.isDefragmentation()
                             ? notice.withDetail("The member does not respond until its defragmentation has finished.")
                                     .withNext(NextStep.diagnose())
-                            : notice.withNext(NextCommands.START));
+                            : notice.withNext(Steps.START));
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.Liveness;
@@ -117,7 +118,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         if (members().voters().size() < MIN_VOTERS) {
             return pass("The cluster has fewer than three voters.", Duration.ZERO);
         }
-        if (cluster.isMajorityDead()) {
+        if (cluster.quorum() == Quorum.LOST) {
             return pass("The cluster has no quorum.", Duration.ZERO);
         }
         if (isUp(local)) {

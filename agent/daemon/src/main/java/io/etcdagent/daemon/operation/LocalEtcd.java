@@ -1,13 +1,15 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.protocol.DiagnosisReport;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -23,7 +25,8 @@ public final class LocalEtcd {
     private final Supplier<List<URI>> listenUrls;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
-    private final Function<HealthObservation, DiagnosisReport> diagnosis;
+    private final Function<HealthObservation, Assessment> assessor;
+private final Function<Intent, List<NextStep>> planner;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
 
@@ -34,7 +37,7 @@ public final class LocalEtcd {
             Supplier<List<URI>> listenUrls,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
-            Function<HealthObservation, DiagnosisReport> diagnosis,
+            Function<HealthObservation, Assessment> assessor, Function<Intent, List<NextStep>> planner,
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node) {
         this.unit = unit;
@@ -43,7 +46,8 @@ public final class LocalEtcd {
         this.listenUrls = listenUrls;
         this.preflight = preflight;
         this.pendingRestart = pendingRestart;
-        this.diagnosis = diagnosis;
+        this.assessor = assessor;
+this.planner = planner;
         this.configuredMember = configuredMember;
         this.node = node;
     }
@@ -76,8 +80,13 @@ public final class LocalEtcd {
         return pendingRestart.get();
     }
 
-    public DiagnosisReport diagnose(HealthObservation observation) {
-        return diagnosis.apply(observation);
+    /** Assesses this host for the running operation. Reads etcd's log, and may read the whole WAL. */
+    public Assessment assess(HealthObservation observation) {
+        return assessor.apply(observation);
+    }
+
+    List<NextStep> nextSteps(Intent intent) {
+        return planner.apply(intent);
     }
 
     /** Returns the member as described by etcd's configuration, or empty if the configuration is unavailable. */

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import java.util.Optional;
 
 /** The identity of this node: its cluster, its member and its host. */

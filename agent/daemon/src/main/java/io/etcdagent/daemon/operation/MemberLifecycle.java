@@ -5,13 +5,12 @@ import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.PortState;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -88,8 +87,7 @@ public final class MemberLifecycle {
 
     /** Returns whether a diagnosis recommends replacing the local member. May read the whole WAL. */
     boolean isRecoveryRecommended() {
-        return localEtcd.diagnose(observer.observe()).findings().stream()
-                .anyMatch(finding -> finding.recovery() == RecoveryAdvice.RECOMMENDED);
+        return localEtcd.assess(observer.observe()).needsNewData();
     }
 
     public SafeStop newStop(OperationRun run, OperationGates gates) {

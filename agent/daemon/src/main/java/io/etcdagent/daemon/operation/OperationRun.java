@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
@@ -367,7 +368,7 @@ public final class OperationRun {
         return Notice.of(memberLabel + " was left stopped because it is unsafe to start.")
                 .withDetails(causes)
                 .withDetail("No other member can be stopped until this one is started.")
-                .withNext(NextCommands.START.withPurpose("After fixing the cause"));
+                .withNext(Steps.START.withPurpose("After fixing the cause"));
     }
 
     // The disruption record

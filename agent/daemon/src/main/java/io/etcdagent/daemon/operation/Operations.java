@@ -1,8 +1,10 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.assessment.Assessment.Intent;
+import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.cluster.UnitHistory.BootIdSource;
 import io.etcdagent.daemon.coordination.PhaseRules;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
@@ -425,6 +427,34 @@ public final class Operations implements AutoCloseable {
         return waitsForLock ? List.of() : failedGates;
     }
 
+    /** Returns what the agent is doing with the unit. */
+    public Intent intent() {
+        return current().isPresent() ? Intent.OPERATING : pendingWork().intent();
+    }
+
+    /** Returns the steps of the plan for the last health check. Does not block. */
+    public List<NextStep> nextSteps() {
+        return localEtcd.nextSteps(intent());
+    }
+
+    /** Gives the plan to each failed gate that has no step of its own, so that a refusal agrees with the health report. */
+    public List<GateView> withPlan(List<GateView> gates) {
+        List<NextStep> steps = Gate.failed(gates).isEmpty() ? List.of() : localEtcd.nextSteps(pendingWork().intent());
+        return gates.stream()
+                .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null || gate.is(GateId.LOSS_ACCEPTED) ? gate : gate.withNext(steps))
+                .toList();
+    }
+
+    private OperationResult withPlan(OperationResult result) {
+        boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
+        if (!failed || !result.notice().next().isEmpty()) {
+            return result;
+        }
+        return Gate.failed(result.gates()).isEmpty()
+                ? result.withNotice(result.notice().withNext(localEtcd.nextSteps(pendingWork().intent())))
+                : result.withGates(withPlan(result.gates()));
+    }
+
     /** Cancels an operation that has not passed its point of no return. */
     public OperationView cancel(String id) throws RequestRefusedException {
         TrackedOperation tracked = get(id);
@@ -585,7 +615,7 @@ public final class Operations implements AutoCloseable {
             } else if (result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) {
                 processPendingWork();
             }
-            tracked.events().complete(result);
+            tracked.events().complete(withPlan(result));
         } finally {
             synchronized (this) {
                 // The next operation may already have been accepted.

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.protocol.Notice;
 import java.util.Optional;
 
@@ -11,6 +12,16 @@ public sealed interface PendingWork {
     /** Returns the notice as one line, or empty if nothing is pending. */
     default Optional<String> message() {
         return this instanceof None ? Optional.empty() : Optional.of(notice().text());
+    }
+
+    default Intent intent() {
+        if (this instanceof Cleanup) {
+            return Intent.OPERATING;
+        }
+        if (this instanceof Maintenance) {
+            return Intent.KEEP_STOPPED;
+        }
+        return this instanceof MemberUnhealthy ? Intent.KEEP_RUNNING : Intent.NONE;
     }
 
     /** Nothing is pending. All requests are accepted. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
@@ -53,7 +54,7 @@ final class StopOperation extends Operation {
                     OperationState.SUCCEEDED,
                     Notice.of(run.node().label() + " is stopped for maintenance.")
                             .withDetail("No other member can be stopped until this one is started.")
-                            .withNext(NextCommands.START));
+                            .withNext(Steps.START));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -40,9 +39,9 @@ final class DataCheck {
 
     private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
 
-    private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct.";
+    private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
     private static final String MOVED_DATA_REMEDY =
-            "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
+            "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop first";
 
     private final AtomicFile lastWalDirectory;
     private final Volumes volumes;
@@ -91,15 +90,15 @@ final class DataCheck {
         }
         Optional<String> blockReason = data.startBlockReason();
         if (blockReason.isPresent()) {
-            return List.of(startBlocked(data, blockReason.get(), nextStart, cluster));
+            return List.of(startBlocked(data, blockReason.get()));
         }
         if (!nextStart.isComplete()) {
-            return checkWithWrapper(nextStart, cluster, runningWal.orElse(configuredWal));
+            return checkWithWrapper(nextStart, runningWal.orElse(configuredWal));
         }
         if (!hasWal(configuredWal)) {
             return isAddedManually(nextStart.settings(), cluster)
                     ? List.of()
-                    : List.of(noData(nextStart, cluster, configuredWal, runningWal));
+                    : List.of(noData(nextStart, configuredWal, runningWal));
         }
         if (runningWal.isPresent() && hasWal(runningWal.get()) && !Files.isSameFile(runningWal.get(), configuredWal)) {
             return List.of(new PreflightFinding(
@@ -115,7 +114,7 @@ final class DataCheck {
             findings.add(new PreflightFinding(
                     nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
                     "The database file " + databaseFile + " does not exist.",
-                    replaceSteps(CHECK_PATH_REMEDY, nextStart, cluster)));
+                    CHECK_PATH_REMEDY));
         }
         return findings;
     }
@@ -136,29 +135,14 @@ final class DataCheck {
     }
 
     private static PreflightFinding startBlocked(
-            DataDirectory data, String reason, NextStart nextStart, ClusterView cluster) {
+            DataDirectory data, String reason) {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
                 "The directory " + data.inhibitorPath() + " prevents etcd from starting. " + reason,
-                startBlockedRemedy(data, nextStart, cluster));
+                List.of(NextStep.diagnose()));
     }
 
-    private static List<NextStep> startBlockedRemedy(DataDirectory data, NextStart nextStart, ClusterView cluster) {
-        NextStep join = MemberAdvice.joinStep(cluster.servingVoters());
-        // A cluster that was restored to an earlier state lists the member again and expects it to rejoin.
-        boolean listed = !cluster.isListStale() && isListed(nextStart, cluster);
-        if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER) && !listed) {
-            return List.of(
-                    new NextStep("To retire this host", "systemctl disable --now " + ShellWords.quote(nextStart.unit()))
-                            .optional(),
-                    join.withPurpose("To rejoin the cluster"));
-        }
-        boolean hasPeers = members(cluster)
-                .anyMatch(member -> !member.id().equals(cluster.localId().orElse(null)));
-        return List.of(hasPeers ? new NextStep("To make this host a member again", "etcd-agentctl recover") : join);
-    }
-
-    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, ClusterView cluster, Path expectedWal)
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal)
             throws IOException {
         Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
         if (hasWal(expectedWal)) {
@@ -172,7 +156,7 @@ final class DataCheck {
         }
         return hasWal(lastKnownWal.get())
                 ? List.of()
-                : List.of(noData(nextStart, cluster, lastKnownWal.get(), Optional.empty()));
+                : List.of(noData(nextStart, lastKnownWal.get(), Optional.empty()));
     }
 
     private void save(Path directory) {
@@ -212,9 +196,9 @@ final class DataCheck {
     }
 
     private static PreflightFinding noData(
-            NextStart nextStart, ClusterView cluster, Path directory, Optional<Path> runningWal) throws IOException {
+            NextStart nextStart, Path directory, Optional<Path> runningWal) throws IOException {
         String message = "There is no data in " + directory
-                + ", so etcd could bootstrap an empty cluster with the old cluster ID.";
+                + ", so etcd could bootstrap an empty cluster.";
         if (runningWal.isPresent() && hasWal(runningWal.get())) {
             return new PreflightFinding(
                     Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", MOVED_DATA_REMEDY);
@@ -222,64 +206,8 @@ final class DataCheck {
         String checkPath = CHECK_PATH_REMEDY
                 + (nextStart.isComplete()
                         ? ""
-                        : " If the data was moved, run: systemctl start " + ShellWords.quote(nextStart.unit()));
-        if (isKnownMember(nextStart, cluster)) {
-            return new PreflightFinding(Kind.NO_DATA, message, replaceSteps(checkPath, nextStart, cluster));
-        }
-        return new PreflightFinding(
-                Kind.NO_DATA,
-                "There is no data in " + directory
-                        + ", and this host is not a known member, so etcd could bootstrap a new cluster.",
-                List.of(
-                        MemberAdvice.joinStep(cluster.servingVoters()),
-                        new NextStep(
-                                        "Only if you intend to create a new cluster",
-                                        "systemctl start " + ShellWords.quote(nextStart.unit()))
-                                .optional(),
-                        NextStep.manual("If this host was a member: " + Character.toLowerCase(checkPath.charAt(0))
-                                + checkPath.substring(1))));
-    }
-
-    /** Returns whether this agent has ever seen its member, or the member list has an entry for this host. */
-    private static boolean isKnownMember(NextStart nextStart, ClusterView cluster) {
-        return cluster.localId().isPresent() || nextStart.runningSettings().isPresent() || isListed(nextStart, cluster);
-    }
-
-    private static boolean isListed(NextStart nextStart, ClusterView cluster) {
-        List<URI> urls =
-                nextStart.settings().urls("initial-advertise-peer-urls").value();
-        return members(cluster).anyMatch(member -> member.peerUrls().stream().anyMatch(urls::contains));
-    }
-
-    /**
-     * Returns a manual check and the steps to replace the data if it is lost. A running etcd keeps deleted files open
-     * and serves their data until it stops.
-     */
-    private static List<NextStep> replaceSteps(String check, NextStart nextStart, ClusterView cluster) {
-        boolean running = nextStart.runningSettings().isPresent();
-        NextStep restore = new NextStep(
-                        "If the cluster's data is lost, restore a backup", "etcd-agentctl rebuild --backup FILE")
-                .onlyIf(NextStep.Condition.LOSS_ACCEPTED);
-        if (cluster.members().isEmpty()) {
-            return List.of(NextStep.manual(check), MemberAdvice.joinStep(List.of()), restore);
-        }
-        if (running && cluster.members().get().voters().size() == 1) {
-            return List.of(
-                    NextStep.manual(check),
-                    new NextStep(
-                                    "If the files were deleted, the running etcd has the only copy. To save it and stop etcd",
-                                    "etcd-agentctl backup now && systemctl stop " + ShellWords.quote(nextStart.unit()))
-                            .onlyIf(NextStep.Condition.LOSS_ACCEPTED),
-                    restore.withPurpose("Then restore that backup"));
-        }
-        // A recovery refuses to replace a serving member. It stops any other etcd itself, even during a maintenance.
-        boolean serving =
-                running && cluster.localMember().filter(cluster::isServing).isPresent();
-        String replace = (serving ? "etcd-agentctl stop && " : "") + "etcd-agentctl recover";
-        return List.of(
-                NextStep.manual(check),
-                new NextStep(
-                        "If this member's data is lost", cluster.isListStale() ? "etcd-agentctl diagnose" : replace));
+                        : ". If the data was moved, run: systemctl start " + ShellWords.quote(nextStart.unit()));
+        return new PreflightFinding(Kind.NO_DATA, message, checkPath);
     }
 
     /**
@@ -302,11 +230,8 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
                             + ", but this node belongs to cluster " + expectedClusterId.hex() + ".",
-                    replaceSteps(
-                            "Restore this member's data. If all members were restored from the same snapshot, run 'systemctl start --no-block "
-                                    + ShellWords.quote(nextStart.unit()) + "' on each host",
-                            nextStart,
-                            cluster)));
+                    
+                            "Check data-dir and the mounted disk"));
         }
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();
@@ -317,7 +242,7 @@ final class DataCheck {
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
-                        replaceSteps("Restore this member's data", nextStart, cluster)))
+                        "Check data-dir and the mounted disk"))
                 : List.of();
     }
 

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.discovery.ConfigFile;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdSettings;
@@ -19,7 +18,6 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.net.URI;
@@ -192,15 +190,12 @@ public final class HostPreflight implements Preflight {
      * quorum alongside the new cluster.
      */
     private static List<PreflightFinding> checkNotRebuilt(ClusterView cluster) {
-        return OtherClusterDetector.findSuccessor(cluster).stream()
+        return cluster.successor().stream()
                 .map(successor -> new PreflightFinding(
                         Kind.WRONG_DATA,
                         "This member's cluster has no quorum, and " + successor.describe()
                                 + " has replaced it, so a start could result in two clusters.",
-                        List.of(
-                                NextStep.manual(
-                                        "To return to the old cluster, first stop etcd on the hosts of the new one"),
-                                new NextStep("To join the new one", OtherClusterDetector.JOIN_COMMAND))))
+                        "To return to the old cluster, first stop etcd on the hosts of the new one"))
                 .toList();
     }
 

@@ -43,6 +43,7 @@ public final class PreflightMonitor implements AutoCloseable {
     private final Time time;
     private final Loop loop;
     private final AtomicReference<List<Time.Signal>> pendingRefreshes = new AtomicReference<>(List.of());
+    private volatile PreflightReport latestReport = PreflightReport.PASSED;
     private volatile @Nullable CheckView preflightCheck;
     private volatile @Nullable CheckView pendingRestartCheck;
 
@@ -84,7 +85,8 @@ public final class PreflightMonitor implements AutoCloseable {
         // Check for a pending restart first. After a change, the preflight runs etcd, which may exceed the caller's
         // timeout.
         pendingRestartCheck = pendingRestart.get().toView();
-        CheckView view = toView(preflight.get(), cluster.get());
+        latestReport = preflight.get();
+        CheckView view = toView(latestReport, cluster.get());
         preflightCheck = view;
         requests.forEach(Time.Signal::raise);
         return switch (view.state()) {
@@ -125,6 +127,10 @@ public final class PreflightMonitor implements AutoCloseable {
     public List<CheckView> latestChecks() {
         return Stream.concat(Stream.ofNullable(preflightCheck), Stream.ofNullable(pendingRestartCheck))
                 .toList();
+    }
+
+    public PreflightReport latestReport() {
+        return latestReport;
     }
 
     static CheckView toView(PreflightReport report, ClusterView cluster) {

@@ -77,4 +77,8 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
                         .toList(),
                 peerSettings);
     }
+
+    public boolean has(Kind kind) {
+        return findings.stream().anyMatch(finding -> finding.kind() == kind);
+    }
 }

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.rollout;
 
+import io.etcdagent.daemon.rollout.Rollout.Authorization;
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -48,7 +50,7 @@ public final class UpgradeSteps {
     private static final Duration BACKUP_TIMEOUT = Duration.ofHours(1);
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
     private static final NextStep START_IF_DOWN =
-            new NextStep("If etcd is still down afterward", "etcd-agentctl start");
+            Steps.START.withPurpose("If etcd is still down afterward");
 
     /** A deadline that is reset whenever an upgrade is started or resumed. */
     private record Wait(Rollout.@Nullable Authorization authorization, Deadline deadline) {}

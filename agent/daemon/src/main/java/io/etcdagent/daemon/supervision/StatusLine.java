@@ -58,6 +58,7 @@ public final class StatusLine {
         String verdict = switch (health.verdict()) {
             case HEALTHY -> "healthy";
             case DEGRADED -> "degraded";
+            case UNKNOWN -> "UNKNOWN";
             case UNAVAILABLE -> "UNAVAILABLE";
         };
         boolean isNodeWorse = HealthReport.isNodeWorse(health.cluster(), health.node());

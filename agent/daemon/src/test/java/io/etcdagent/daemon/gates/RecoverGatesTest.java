@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;

@@ -6,6 +6,7 @@ import static io.etcdagent.daemon.testing.ClusterFixture.configured;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.StopGates.LockState;

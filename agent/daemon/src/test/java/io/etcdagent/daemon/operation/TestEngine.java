@@ -7,7 +7,7 @@ import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
 import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.maintenance;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -65,7 +66,7 @@ final class NospaceOperation extends Operation {
     /** At least 10% of the quota must be free afterward, or the alarm would soon be raised again. */
     private static final int HEADROOM_DIVISOR = 10;
 
-    private static final NextStep RETRY = new NextStep("To try again", "etcd-agentctl alarms clear");
+    private static final NextStep RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation.membership;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RemovalGates;
@@ -153,7 +153,7 @@ final class LeaveOperation extends MembershipOperation {
                                         + ShellWords.quote(unit.manualCommands().unit()))
                         .optional())
                 .withNext(
-                        MemberAdvice.joinStep(remainingCluster.servingVoters()).withPurpose("To rejoin the cluster"));
+                        Steps.join(remainingCluster.servingVoters()).optional().withPurpose("To rejoin the cluster"));
         return run.finish(
                 "deleting the member's agent state and the disruption record",
                 () -> services.removal().cleanUp(member),

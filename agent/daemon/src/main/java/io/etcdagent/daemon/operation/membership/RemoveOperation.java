@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation.membership;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.Member;
@@ -77,11 +77,10 @@ final class RemoveOperation extends MembershipOperation {
         }
         Notice notice = Notice.of(label + " was removed from the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member))
-                .withNext(MemberAdvice.joinStep(remainingCluster.get().servingVoters())
+                .withNext(Steps.join(remainingCluster.get().servingVoters()).optional()
                         .withPurpose("To add a replacement")
                         .on(NextStep.Scope.NEW_HOST))
-                .withNext(new NextStep("If the old host comes back online, run on that host", "etcd-agentctl leave")
-                        .optional());
+                .withNext(Steps.LEAVE.withPurpose("If the old host comes back online, run on that host"));
         return run.finish(
                 "deleting the member's agent state and the disruption record",
                 () -> {

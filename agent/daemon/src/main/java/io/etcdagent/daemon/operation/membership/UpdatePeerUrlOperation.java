@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.membership;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -49,7 +50,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration PORT_TIMEOUT = Duration.ofSeconds(1);
 
-    private static final NextStep START = new NextStep("To start it", "etcd-agentctl start");
+    private static final NextStep START = Steps.START.withPurpose("To start it");
     private static final NextStep RESTART = new NextStep("To restart it", "etcd-agentctl restart");
 
     private final Gates gates;

@@ -11,7 +11,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.PortState;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.JoinGates;
 import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.gates.JoinGates.JoinContext;

@@ -11,7 +11,7 @@ import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;

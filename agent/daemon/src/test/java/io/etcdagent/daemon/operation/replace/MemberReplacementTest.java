@@ -13,7 +13,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.EngineFixture;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.operation.OperationCheckpoint;

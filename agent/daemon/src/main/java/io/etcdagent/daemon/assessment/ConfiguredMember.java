@@ -1,11 +1,9 @@
-package io.etcdagent.daemon.gates;
+package io.etcdagent.daemon.assessment;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -34,7 +32,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         record Removed(MemberId id) implements Membership {}
 
         /** The settings and the member list contradict each other. */
-        record Ambiguous(String reason, NextStep nextStep) implements Membership {}
+        record Ambiguous(String reason) implements Membership {}
 
         /** Returns the node's entry if it is unambiguous. */
         default Optional<Member> entry() {
@@ -68,9 +66,8 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                 memberList.members().stream().filter(this::sharesPeerUrl).toList();
         if (matches.size() > 1) {
             return new Membership.Ambiguous(
-                    "The local peer URLs " + joinUrls() + " belong to several members: " + GateMessages.labels(matches)
-                            + ".",
-                    new NextStep("To correct the wrong entry", "etcdctl member update ID --peer-urls=URL"));
+                    "The local peer URLs " + joinUrls() + " belong to several members: " + Member.labels(matches)
+                            + ".");
         }
         if (matches.isEmpty()) {
             return findByNameOrId(memberList);
@@ -79,10 +76,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         if (entry.isStarted() && !entry.name().equals(name)) {
             return new Membership.Ambiguous(
                     "The local peer URL belongs to " + entry.label() + ", but etcd is configured with the name " + name
-                            + ".",
-                    new NextStep(
-                            "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS, then run",
-                            "etcd-agent --check-config"));
+                            + ".");
         }
         return new Membership.Listed(entry);
     }
@@ -92,11 +86,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
             if (entry.name().equals(name) || entry.id().equals(lastKnownId.orElse(null))) {
                 return new Membership.Ambiguous(
                         entry.label() + " is listed with the peer URLs " + entry.peerUrls()
-                                + ", but etcd is configured to advertise " + joinUrls() + ".",
-                        new NextStep(
-                                        "Correct ETCD_INITIAL_ADVERTISE_PEER_URLS, or update the member",
-                                        "etcdctl member update " + entry.id().hex() + " --peer-urls=" + joinUrls())
-                                .on(NextStep.Scope.HEALTHY_HOST));
+                                + ", but etcd is configured to advertise " + joinUrls() + ".");
             }
         }
         if (lastKnownId.isPresent()) {
@@ -104,8 +94,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         }
         return new Membership.Ambiguous(
                 "No member has the local peer URL " + joinUrls()
-                        + ", and this agent has no record of a previous member.",
-                new NextStep("To add this node to the cluster", MemberAdvice.joinCommand(memberList.voters())));
+                        + ", and this agent has no record of a previous member.");
     }
 
     /**
@@ -129,7 +118,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         return member.peerUrls().stream().anyMatch(peerUrls::contains);
     }
 
-    String joinUrls() {
+    public String joinUrls() {
         return peerUrls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 }

@@ -1,0 +1,10 @@
+package io.etcdagent.daemon.assessment;
+
+import java.util.Optional;
+import java.nio.file.Path;
+/**
+ * Data on this host from which a cluster can be rebuilt.
+ *
+ * @param backup the backup file, or empty for the member's own database
+ */
+public record RebuildSource(Optional<Path> backup, long revision) {}

@@ -1,0 +1,174 @@
+package io.etcdagent.daemon.diagnosis;
+
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.etcd.Member;
+import java.util.Optional;
+import io.etcdagent.daemon.assessment.Assessment.Data;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.daemon.assessment.Assessment.Remedy;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
+import java.util.Comparator;
+import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.assessment.Assessment.Host;
+import java.util.List;
+import io.etcdagent.daemon.assessment.Assessment.ProcessState;
+import java.util.stream.Stream;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.assessment.Assessment.Membership;
+import io.etcdagent.daemon.assessment.Assessment.Remedy.Urgency;
+import io.etcdagent.daemon.diagnosis.Diagnosis.Match;
+import io.etcdagent.daemon.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+
+/** Derives the {@link Assessment} from the evidence and the failures that match it. Performs no I/O. */
+final class Assessor {
+
+    private final Evidence evidence;
+    private final List<Match> matches;
+    private final Context context;
+
+    private Assessor(Evidence evidence, List<Match> matches) {
+        this.evidence = evidence;
+        this.matches = matches;
+        this.context = evidence.context();
+    }
+
+    /**
+     * Returns the assessment.
+     *
+     * @param matches the failures, cause first
+     * @param examined whether the evidence includes etcd's data and log
+     */
+    static Assessment assess(Evidence evidence, List<Match> matches, boolean examined) {
+        Assessor assessor = new Assessor(evidence, matches);
+        Context context = evidence.context();
+        Data data = assessor.data();
+        return new Assessment(
+                new Host(evidence.node(), evidence.localConfig(), context.rebuildSource()),
+                evidence.cluster(),
+                context.target(),
+                assessor.member(),
+                assessor.membership(data),
+                data,
+                DiskEvidence.uniqueWrites(evidence),
+                assessor.process(),
+                context.intent(),
+                examined,
+                assessor.remedy(),
+                context.disruption(),
+                matches.isEmpty() ? evidence.notServing().message() : matches.get(0).describe(evidence));
+    }
+
+    private Optional<ConfiguredMember.Membership> lookUp() {
+        Optional<MemberList> list = context.target().members();
+        return evidence.localConfig()
+                .map(config -> new ConfiguredMember(config.settings().name().value(), config.peerUrls(), evidence.localId()))
+                .flatMap(configured -> list.map(configured.withFallbackId(list)::findIn));
+    }
+
+    /** The ID with which the member has responded takes precedence over the settings. */
+    private Optional<Member> member() {
+        return evidence.localId().flatMap(context.target()::find).or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry));
+    }
+
+    private Membership membership(Data data) {
+        if (lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous) {
+            return Membership.AMBIGUOUS;
+        }
+        Optional<Member> member = member();
+        if (member.isPresent() && !member.get().isStarted()) {
+            return Membership.UNSTARTED;
+        }
+        if (member.isEmpty() && (data == Data.START_BLOCKED || (evidence.localId().isEmpty() && lookUp().isPresent()))) {
+            return Membership.NONE;
+        }
+        if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent()) {
+            return Membership.REMOVED;
+        }
+        return member.isPresent() ? Membership.LISTED : Membership.UNKNOWN;
+    }
+
+    private Data data() {
+        PreflightReport preflight = context.preflight();
+        if (preflight.has(Kind.VOLUME_NOT_MOUNTED)) {
+            return Data.UNKNOWN;
+        }
+        if (preflight.has(Kind.START_BLOCKED)) {
+            return Data.START_BLOCKED;
+        }
+        if (DiskEvidence.clusterIdMismatch(evidence).isMet()) {
+            return Data.OTHER_CLUSTER;
+        }
+        ConditionResult present = DiskEvidence.dataPresent(evidence);
+        // A wrapper may keep the data of a serving member at a path that its settings do not show.
+        if (preflight.has(Kind.NO_DATA) || (present.isUnmet() && process() != ProcessState.SERVING)) {
+            return Data.ABSENT;
+        }
+        if (preflight.has(Kind.WRONG_DATA) && process() != ProcessState.SERVING) {
+            return evidence.cluster().successor().isEmpty() && DiskEvidence.memberIdMismatch(evidence).isMet() ? Data.OTHER_MEMBER : Data.OTHER_CLUSTER;
+        }
+        if (DiskEvidence.rolledBack(evidence).isMet()) {
+            return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
+        }
+        return matches.stream()
+                .flatMap(match -> dataShownBy(match).stream())
+                .min(Comparator.comparing(data -> data == Data.SUSPECT))
+                .orElse(present.isMet() ? Data.USABLE : Data.UNKNOWN);
+    }
+
+    private static Optional<Data> dataShownBy(Match match) {
+        Optional<Data> data = switch (match.failure().id()) {
+            case WIPED -> Optional.of(Data.ABSENT);
+            case ROLLED_BACK -> Optional.of(Data.ROLLED_BACK);
+            case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING, DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT -> Optional.of(Data.DAMAGED);
+            case MEMBER_STALLED, CRASHED_LOADING_DATA, CORRUPT_AT_START -> Optional.of(Data.SUSPECT);
+            // Any host that reaches the peer port can trigger the log line.
+            case MEMBER_ID_MISMATCH -> match.proven() ? Optional.of(Data.OTHER_MEMBER) : Optional.empty();
+            case REMOVED -> match.isConfirmed() ? Optional.empty() : Optional.of(Data.SUSPECT);
+            default -> Optional.empty();
+        };
+        return data.map(value -> match.isConfirmed() ? value : Data.SUSPECT);
+    }
+
+    private ProcessState process() {
+        ClusterView cluster = evidence.cluster();
+        if (cluster.clusterMismatch().isEmpty() && evidence.localMember().filter(cluster::isServing).isPresent()) {
+            return ProcessState.SERVING;
+        }
+        UnitState unit = evidence.observation().unit().orElse(null);
+        if (unit == null) {
+            return ProcessState.UNKNOWN;
+        }
+        if (unit.isAutoRestarting()) {
+            return ProcessState.CRASH_LOOP;
+        }
+        return unit.isDown() ? ProcessState.DOWN : ProcessState.RUNNING;
+    }
+
+    /** A fault that is not the cause counts only if it would also fail the next start, with whatever data. */
+    private Optional<Remedy> remedy() {
+        return matches.stream()
+                .flatMap(match -> {
+                    Failure failure = match.failure();
+                    List<NextStep> steps = failure.advice().stream()
+                            .flatMap(advice -> advice.steps(evidence).stream())
+                            .map(evidence::expand)
+                            .toList();
+                    return steps.isEmpty() ? Stream.empty() : Stream.of(new Remedy(steps, urgency(match)));
+                })
+                .min(Comparator.comparing(Remedy::urgency));
+    }
+
+    private Urgency urgency(Match match) {
+        if (match.failure().retry()) {
+            return Urgency.BEFORE_RETRY;
+        }
+        boolean severe = match.failure().severity().compareTo(Severity.BLOCKING) <= 0;
+        // A stopped member is started even if the agent cannot query the others.
+        boolean measured = match.proven() && (match.failure().severity() == Severity.FATAL || !evidence.isUnitInactive());
+        return severe && (measured || match.equals(matches.get(0))) ? Urgency.BLOCKING : Urgency.MINOR;
+    }
+}

@@ -1,0 +1,19 @@
+package io.etcdagent.daemon.diagnosis;
+
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.assessment.RebuildSource;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
+import java.util.Optional;
+import io.etcdagent.daemon.cluster.ClusterView;
+/**
+ * What the agent's other components contribute to a diagnosis. See {@link Assessment} for their meaning.
+ *
+ * @param preflight the check of etcd's next start as a member of {@code target}
+ */
+public record Context(
+        Intent intent,
+        ClusterView target,
+        PreflightReport preflight,
+        Optional<Disruption> disruption,
+        Optional<RebuildSource> rebuildSource) {}
