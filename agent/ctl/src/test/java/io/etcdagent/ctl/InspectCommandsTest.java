@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.RepairAction;
 import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_CLUSTER;
 import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_NODE;
 import static io.etcdagent.ctl.ResponseFixtures.STARTED_AT;
@@ -230,9 +231,7 @@ final class InspectCommandsTest extends CtlFixture {
                 "Summary.",
                 findings,
                 ruledOut,
-                List.of("last log line"),
-                List.of(),
-                STARTED_AT));
+                List.of("last log line"), List.of(), STARTED_AT, RepairAction.NONE, List.of()));
     }
 
     @Test

@@ -3,7 +3,6 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -90,7 +89,7 @@ final class AcceptRollbackIT {
                     report -> report.cluster().verdict() == Verdict.DEGRADED
                             && report.members().stream().allMatch(member -> member.raftIndex() > 0)
                             && report.next().stream()
-                                    .anyMatch(step -> RollbackDetector.ACCEPT_COMMAND.equals(step.command())));
+                                    .anyMatch(step -> "etcd-agentctl accept-rollback".equals(step.command())));
         }
     }
 

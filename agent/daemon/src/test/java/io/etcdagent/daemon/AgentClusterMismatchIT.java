@@ -3,7 +3,6 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
@@ -36,7 +35,7 @@ final class AgentClusterMismatchIT {
                     "a gate suggests accept-rollback",
                     TIMEOUT,
                     () -> agent.client().gates().gates().stream()
-                            .anyMatch(gate -> NextStep.join(gate.next()).contains(RollbackDetector.ACCEPT_COMMAND)));
+                            .anyMatch(gate -> NextStep.join(gate.next()).contains("etcd-agentctl accept-rollback")));
             assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
             Await.until(
                     "the agent has tried to register",

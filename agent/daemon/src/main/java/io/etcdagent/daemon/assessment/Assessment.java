@@ -22,6 +22,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
  * @param remedy the manual fix for the most severe fault that has one
  * @param disruption the disruption record of {@code cluster}
  * @param cause the diagnosis, as a sentence
+ * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
  */
 public record Assessment(
         Host host,
@@ -36,7 +37,8 @@ public record Assessment(
         boolean examined,
         Optional<Remedy> remedy,
         Optional<Disruption> disruption,
-        String cause) {
+        String cause,
+        Optional<String> logLine) {
 
     /**
      * What is needed to spell commands for this host.

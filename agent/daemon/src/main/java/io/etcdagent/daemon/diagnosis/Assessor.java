@@ -59,7 +59,8 @@ final class Assessor {
                 examined,
                 assessor.remedy(),
                 context.disruption(),
-                matches.isEmpty() ? evidence.notServing().message() : matches.get(0).describe(evidence));
+                matches.isEmpty() ? evidence.notServing().message() : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): " + matches.get(0).describe(evidence),
+matches.stream().findFirst().flatMap(Match::line));
     }
 
     private Optional<ConfiguredMember.Membership> lookUp() {

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.diagnosis;
 
-import java.util.Map;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
@@ -86,8 +85,7 @@ public final class Diagnostics {
     /** Like {@link #assess}, but reads neither the disk nor the log, and therefore does not block. */
     public Assessment assessCached(HealthObservation observation, Optional<LocalMember> member, Context context) {
         EtcdLog noLog = new EtcdLog(List.of(), List.of());
-        Marks noMarks = new Marks(Map.of(), Map.of());
-        return Diagnosis.assess(new Evidence(node, observation, member, Optional.empty(), noLog, Optional.empty(), Optional.empty(), context, noMarks, List.of()), false);
+        return Diagnosis.assess(new Evidence(node, observation, member, Optional.empty(), noLog, Optional.empty(), Optional.empty(), context, Marks.NONE, List.of()), false);
     }
 
     private Evidence collect(HealthObservation observation, Context context) {

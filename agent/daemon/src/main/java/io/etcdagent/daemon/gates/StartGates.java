@@ -2,7 +2,6 @@ package io.etcdagent.daemon.gates;
 
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_CATCH_UP;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
-import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
@@ -207,17 +206,16 @@ public final class StartGates {
             return fail(
                     "A linearizable read on " + label + " failed: "
                             + local.readFailure().get() + ".",
-                    CHECK_HEALTH,
                     showLog());
         }
         if (local.member().learner() || status.get().learner()) {
             return expectation.allowLearner() && !status.get().leader().isNone()
                     ? pass(label + " is a learner and follows the leader.")
-                    : fail(label + " is a learner and cannot serve linearizable reads.", CHECK_HEALTH, showLog());
+                    : fail(label + " is a learner and cannot serve linearizable reads.", showLog());
         }
         return local.isHealthy()
                 ? pass("A linearizable read on " + label + " succeeded.")
-                : fail(label + " has not joined the cluster yet.", CHECK_HEALTH, showLog());
+                : fail(label + " has not joined the cluster yet.", showLog());
     }
 
     /** Passes once the member has applied the first commit index that the leader reported after the start. */
@@ -304,7 +302,7 @@ public final class StartGates {
         String reason = cluster.observation(memberId)
                 .map(local -> local.statusFailure().orElse("it has not joined yet"))
                 .orElse("it is not in the member list");
-        return fail("The local member " + memberId.hex() + " is unreachable: " + reason + ".", CHECK_HEALTH, showLog());
+        return fail("The local member " + memberId.hex() + " is unreachable: " + reason + ".", showLog());
     }
 
     private NextStep showUnitStatus() {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -10,7 +11,6 @@ import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -219,7 +219,7 @@ public final class MemberLifecycle {
         if (!failedGates.isEmpty() && !StartGates.isMismatch(failedGates)) {
             Notice notice = Notice.of(label + " was " + action + " but is not healthy.")
                     .withDetails(priorFailures)
-                    .withDetails(diagnose(run))
+                    .withDetail(diagnose(run))
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
                     .withNext(NextStep.diagnose())
@@ -249,14 +249,10 @@ public final class MemberLifecycle {
                 result);
     }
 
-    /** Describes the most important diagnosis finding, if there is one, and publishes its log line. */
-    private List<String> diagnose(OperationRun run) {
-        List<FindingView> findings = localEtcd.diagnose(observer.observe()).findings();
-        if (findings.isEmpty()) {
-            return List.of();
-        }
-        FindingView finding = findings.get(0);
-        Optional.ofNullable(finding.evidence()).ifPresent(line -> run.reportOutput("etcd", line));
-        return List.of("Diagnosis (" + finding.id() + "): " + finding.diagnosis());
+    /** Returns the cause of the member's failure, and publishes its log line. */
+    private String diagnose(OperationRun run) {
+        Assessment assessment = localEtcd.assess(observer.observe());
+        assessment.logLine().ifPresent(line -> run.reportOutput("etcd", line));
+        return assessment.cause();
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AgentsView.AgentView;
@@ -82,9 +83,7 @@ public final class Samples {
                     "Do not restart the member.",
                     RecoveryAdvice.RECOMMENDED)),
             List.of(new RuledOutView("rolled-back", LOG_LINE, "There is no data.")),
-            List.of(LOG_LINE),
-            List.of(),
-            TIME);
+            List.of(LOG_LINE), List.of(), TIME, RepairAction.RECOVER, List.of(NextStep.diagnose()));
     public static final String METRICS = "# HELP up Test metric.\n# TYPE up gauge\nup 1\n";
     static final MembersView MEMBERS = new MembersView("cdf818194e3a8c32", List.of(), false, 7);
 

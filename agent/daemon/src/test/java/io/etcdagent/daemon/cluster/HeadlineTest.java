@@ -47,9 +47,7 @@ class HeadlineTest {
 
         assertTrue(view.isSplit());
         assertHeadline(
-                OtherClusterDetector.findConflict(view, "etcd.service")
-                        .orElseThrow()
-                        .cause(),
+                view.describeOtherClusters().orElseThrow(),
                 view);
     }
 

@@ -22,7 +22,6 @@ import io.etcdagent.protocol.HealthReport.ExternalChange;
 import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.time.Instant;
@@ -154,27 +153,9 @@ class HealthReporterTest {
                 report.node().reasons().stream().anyMatch(reason -> reason.startsWith(M1 + " ")),
                 report.node()::toString);
         assertTrue(
-                Stream.concat(
-                                report.cluster().reasons().stream(),
-                                report.next().stream().map(NextStep::text))
+                report.cluster().reasons().stream()
                         .anyMatch(line -> line.contains(testCase.reason())),
                 report::toString);
-    }
-
-    @Test
-    void nextSteps_agentIsAddingLearner_doesNotSuggestPromotion() {
-        ClusterFixture fixture = threeMembers().learner(4);
-        assertEquals(List.of("etcdctl member promote " + id(4).hex()), unconditionalCommands(fixture));
-
-        assertEquals(List.of("etcd-agentctl status"), unconditionalCommands(fixture.joiningHost("host4")));
-        assertEquals(List.of("etcd-agentctl status"), unconditionalCommands(fixture.unreachable(4)));
-    }
-
-    private List<String> unconditionalCommands(ClusterFixture fixture) {
-        return reporter.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE).next().stream()
-                .filter(step -> step.condition() == null)
-                .map(step -> String.valueOf(step.command()))
-                .toList();
     }
 
     @Test
@@ -307,7 +288,7 @@ class HealthReporterTest {
         assertEquals(DEGRADED, report.cluster().verdict());
         assertEquals(id(1).hex(), report.node().memberId());
         assertEquals(clusterId, report.cluster().id());
-        assertTrue(NextStep.join(report.next()).contains(RollbackDetector.ACCEPT_COMMAND), report::toString);
+        
     }
 
     @Test

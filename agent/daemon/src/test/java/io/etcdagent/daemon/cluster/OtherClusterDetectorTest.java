@@ -122,13 +122,13 @@ class OtherClusterDetectorTest {
         otherClusters.scan();
         fixture.removed(2).removed(3);
         otherClusters.scan();
-        assertEquals(Optional.empty(), OtherClusterDetector.findSuccessor(otherClusters.annotate(fixture.cluster())));
+        assertEquals(Optional.empty(), otherClusters.annotate(fixture.cluster()).successor());
 
         fixture.unreachable(1).listAge(Duration.ofMinutes(1));
 
         assertEquals(
                 Optional.of(other),
-                OtherClusterDetector.findSuccessor(otherClusters.annotate(fixture.cluster()))
+                otherClusters.annotate(fixture.cluster()).successor()
                         .map(OtherCluster::members));
     }
 
@@ -143,7 +143,7 @@ class OtherClusterDetectorTest {
         ClusterView view = otherClusters.annotate(fixture.cluster());
 
         assertFalse(view.otherClusters().isEmpty());
-        assertEquals(Optional.empty(), OtherClusterDetector.findSuccessor(view));
+        assertEquals(Optional.empty(), view.successor());
     }
 
     @Test

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.daemon.cluster.Quorum;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.crashLooping;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.disk;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.diskWithoutData;
@@ -43,13 +45,11 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.preflight.PreflightFinding;
-import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
@@ -107,13 +107,13 @@ final class DiagnosisTest {
         Evidence evidence = EvidenceFixture.crashLooping(3, 2)
                 .disk(EvidenceFixture.disk(
                         Path.of("/mnt/etcd $1"), DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), Long.MAX_VALUE))
-                .withLog("panic: failed to open database: invalid database", "walpb: crc mismatch")
+                .withLog(CONFIGURING_LINE, LOADING_DATA_LINE, "panic: unrecognized error")
                 .evidence();
 
         String report = Diagnosis.of(evidence).findings().toString();
 
         assertTrue(report.contains("db check --file '/mnt/etcd $1/member/snap/db'"), report);
-        assertTrue(report.contains("wal summary --dir '/mnt/etcd $1'"), report);
+        assertTrue(report.contains("Do not delete anything under '/mnt/etcd $1'"), report);
     }
 
     @Test
@@ -167,7 +167,7 @@ final class DiagnosisTest {
                 List.of(LOST_WRITES),
                 healthy().cluster(cluster -> cluster.rolledBack(1).lostWrites("Writes were lost."))));
 
-        assertTrue(cause.nextSteps().get(0).text().contains(RollbackDetector.ACCEPT_COMMAND), cause::toString);
+        assertTrue(cause.nextSteps().get(0).text().contains("etcd-agentctl accept-rollback"), cause::toString);
     }
 
     @Test
@@ -256,7 +256,7 @@ final class DiagnosisTest {
     void diagnose_knownMemberWithoutData_isWiped(DirectoryState state) {
         FindingView cause = assertRecoverable(List.of(WIPED), crashLooping(3, 1).disk(diskWithoutData(state)));
 
-        assertTrue(cause.nextSteps().get(0).text().contains("findmnt --target /var/lib/etcd"));
+        assertTrue(cause.nextSteps().get(0).text().contains("etcd-agentctl recover"));
     }
 
     @Test
@@ -298,7 +298,7 @@ final class DiagnosisTest {
                 assertEquals(WIPED.wireName(), cause(diagnosis).id(), diagnosis::toString);
                 assertEquals(RecoveryAdvice.RECOMMENDED, cause(diagnosis).recovery());
                 assertFalse(steps(diagnosis).matches("(?s).*ctl start.*"), diagnosis::toString);
-                assertEquals(!quorum, steps(diagnosis).contains("etcd-agentctl rebuild"), diagnosis::toString);
+                assertEquals(quorum, steps(diagnosis).contains("etcd-agentctl recover"), diagnosis::toString);
             }
         }
     }
@@ -335,25 +335,23 @@ final class DiagnosisTest {
     @Test
     void diagnose_unreachableMembers_doNotProveQuorumLoss() {
         for (Liveness liveness : List.of(Liveness.ALIVE, Liveness.UNKNOWN)) {
-            assertFindings(
-                    List.of(QUORUM_UNKNOWN),
-                    healthy()
-                            .withLog(TIMED_OUT_LINE)
-                            .cluster(cluster -> cluster.unreachable(1, liveness)
-                                    .unreachable(2, liveness)
-                                    .unreachable(3)));
+            EvidenceFixture fixture = healthy().withLog(TIMED_OUT_LINE).cluster(cluster -> cluster.unreachable(1, liveness).unreachable(2, liveness).unreachable(3));
+            assertEquals(Quorum.UNREACHABLE, fixture.assess().quorum());
+            assertEquals(RepairAction.DIAGNOSE, assertFindings(List.of(NO_QUORUM), fixture).action());
         }
-        // If authentication fails, the members return a status with a leader but reject reads.
-        assertFindings(
-                List.of(QUORUM_UNKNOWN),
-                healthy().cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3)));
-        assertFindings(
-                List.of(NO_QUORUM),
-                healthy()
-                        .cluster(cluster -> cluster.readFails(1)
-                                .reportsLeader(1, MemberId.NONE)
-                                .unreachable(2, Liveness.UNKNOWN)
-                                .unreachable(3, Liveness.UNKNOWN)));
+        assertEquals(Quorum.UNREACHABLE, healthy().cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3)).assess().quorum());
+    }
+
+    @Test
+    void diagnose_agentCannotAsk_saysWhatToConfigure() {
+        for (Consumer<ClusterFixture> obstacle : List.<Consumer<ClusterFixture>>of(
+                cluster -> cluster.noMemberList().local(Optional.empty()),
+                cluster -> IntStream.rangeClosed(1, 3).forEach(member -> cluster.tlsFails(member, TlsFailure.CLIENT_REJECTED)))) {
+            DiagnosisReport diagnosis = Diagnosis.of(healthy().cluster(obstacle).evidence());
+            assertTrue(cause(diagnosis).is(QUORUM_UNKNOWN), diagnosis::toString);
+            assertEquals("etcd-agent --check-config", diagnosis.next().get(0).command());
+            assertFalse(steps(diagnosis).matches("(?s).*ctl (join|rebuild|recover).*"), diagnosis::toString);
+        }
     }
 
     @ParameterizedTest
@@ -411,10 +409,7 @@ final class DiagnosisTest {
 
         assertEquals(
                 diagnosis,
-                PreflightDiagnosis.merge(
-                        diagnosis,
-                        new PreflightReport(List.of(
-                                new PreflightFinding(PreflightFinding.Kind.NO_DATA, "No data.", "Recover it")))));
+                Diagnosis.of(fixture.preflight(PreflightFinding.Kind.NO_DATA).evidence()));
         assertTrue(steps(diagnosis).contains("ETCD_DATA_DIR"));
         assertFalse(steps(diagnosis).matches("(?s).*(chown|ctl start).*"));
     }
@@ -515,26 +510,23 @@ final class DiagnosisTest {
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.alarm(2, "NOSPACE")),
                 "ETCDCTL_ENDPOINTS=",
-                "etcdctl member remove " + ClusterFixture.id(1).hex(),
-                "alarms clear",
-                "ctl recover");
+                "etcdctl member remove " + ClusterFixture.id(1).hex());
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.alarm(0, "CORRUPT")), "hashkv", "alarm disarm", "ctl recover");
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.unstarted(4, true)),
-                "etcd-agentctl remove " + ClusterFixture.id(4).hex(),
-                "ctl recover");
+                "etcd-agentctl remove " + ClusterFixture.id(4).hex());
     }
 
     @Test
     void nextSteps_lostDiskAndRollback_avoidDeadlock() {
-        assertTrue(stepsForLostDisk(cluster -> cluster.rolledBack(3)).contains(RollbackDetector.ACCEPT_COMMAND));
+        assertTrue(stepsForLostDisk(cluster -> cluster.rolledBack(3)).contains("etcd-agentctl accept-rollback"));
 
         String steps = steps(assertFindings(
                 List.of(ROLLED_BACK),
                 down(RUNNING_UNIT)
                         .cluster(cluster -> cluster.reachable(1).rolledBack(1).unreachable(3))));
-        assertTrue(steps.contains(RollbackDetector.ACCEPT_COMMAND), steps);
+        assertTrue(steps.contains("etcd-agentctl accept-rollback"), steps);
         assertFalse(steps.contains("systemctl stop"), "the quorum depends on this member");
     }
 
@@ -633,7 +625,7 @@ final class DiagnosisTest {
     }
 
     @Test
-    void nextSteps_noQuorum_suggestRebuildBeforeRecover() {
+    void nextSteps_noQuorum_suggestOtherMembersBeforeRebuild() {
         DiagnosisReport diagnosis = assertFindings(
                 List.of(ROLLED_BACK, NO_QUORUM),
                 crashLooping(3, 2)
@@ -642,7 +634,7 @@ final class DiagnosisTest {
                         .withLog(ROLLED_BACK_LINE));
 
         assertInOrder(
-                cause(diagnosis).nextSteps().toString(), "etcd-agentctl rebuild --dry-run", "etcd-agentctl recover");
+                cause(diagnosis).nextSteps().toString(), "etcd-agentctl diagnose", "etcd-agentctl rebuild");
     }
 
     @Test
@@ -705,7 +697,7 @@ final class DiagnosisTest {
         EvidenceFixture strayMember =
                 healthy().cluster(cluster -> cluster.servedBy(ClusterFixture.id(9), new ClusterId(5)));
         assertTrue(
-                steps(assertFindings(List.of(STRAY_MEMBER), strayMember)).contains("recover --override data-unusable"));
+                steps(assertFindings(List.of(STRAY_MEMBER), strayMember)).contains("etcd-agentctl join"));
 
         // If the recorded cluster has no quorum, the local data may be the only usable copy.
         DiagnosisReport diagnosis =

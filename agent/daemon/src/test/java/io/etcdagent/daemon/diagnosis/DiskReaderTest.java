@@ -146,12 +146,12 @@ final class DiskReaderTest {
         return new Diagnostics(
                         evidence.node(),
                         new FakeUnit(),
-                        evidence::observation,
+                        
                         () -> Optional.of(member(directory)),
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         evidence::highWaterMarks)
-                .diagnose(AgentActivity.IDLE);
+                .diagnose(evidence.observation(), evidence.context());
     }
 
     /** Asserts that the given failure is the only finding and that one of its reasons starts with the given regex. */
@@ -349,12 +349,12 @@ final class DiskReaderTest {
         return new Diagnostics(
                         evidence.node(),
                         unit,
-                        evidence::observation,
+                        
                         () -> Optional.of(member),
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         () -> Marks.NONE)
-                .diagnose(AgentActivity.IDLE);
+                .diagnose(evidence.observation(), evidence.context());
     }
 
     private static EvidenceFixture stopped() {

@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
@@ -33,7 +37,7 @@ import java.util.Set;
 import java.util.function.Consumer;
 
 /** Builds evidence for member m1 of an initially healthy cluster led by m2. */
-final class EvidenceFixture {
+public final class EvidenceFixture {
 
     static final Instant NOW = Instant.parse("2026-11-27T03:00:00Z");
     static final Path DATA = Path.of("/var/lib/etcd");
@@ -54,6 +58,8 @@ final class EvidenceFixture {
             DATA.toString(),
             "initial-advertise-peer-urls",
             ClusterFixture.peerUrl(1).toString()));
+    private Intent intent = Intent.NONE;
+    private PreflightReport preflight = PreflightReport.PASSED;
     private List<String> currentLog = List.of();
     private List<String> previousLog = List.of();
 
@@ -61,7 +67,7 @@ final class EvidenceFixture {
         cluster = ClusterFixture.withLeader(size, 2);
     }
 
-    static EvidenceFixture of(int size) {
+    public static EvidenceFixture of(int size) {
         return new EvidenceFixture(size);
     }
 
@@ -191,6 +197,7 @@ final class EvidenceFixture {
     }
 
     EvidenceFixture restarting() {
+intent = Intent.KEEP_RUNNING;
         lastOperation = Optional.of(new LastOperation(
                 "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.of("run")));
         return this;
@@ -211,6 +218,15 @@ final class EvidenceFixture {
         return this;
     }
 
+    EvidenceFixture preflight(PreflightFinding.Kind kind) {
+        preflight = new PreflightReport(List.of(new PreflightFinding(kind, "Problem.", "Fix it")));
+        return this;
+    }
+
+    public Assessment assess() {
+        return Diagnosis.assess(evidence(), true);
+    }
+
     Evidence evidence() {
         return new Evidence(
                 new NodeIdentity("host1", "1", "etcd.service", "systemd", ManualCommands.systemd("etcd.service")),
@@ -220,7 +236,7 @@ final class EvidenceFixture {
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
                 Optional.empty(),
                 lastOperation,
-                AgentActivity.OPERATION,
+                new Context(intent, cluster.cluster(), preflight, Optional.empty(), Optional.empty()),
                 new Marks(marks, Map.of()),
                 List.of());
     }

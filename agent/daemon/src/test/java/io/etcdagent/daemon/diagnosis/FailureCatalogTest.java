@@ -107,9 +107,7 @@ final class FailureCatalogTest {
             assertTrue(sentence.matches("(?:[A-Z{]|etcd|systemd).*\\."), sentence);
         }
         assertTrue(failure.explanation() == null || failure.explanation().endsWith("."), failure.explanation());
-        assertTrue(
-                !failure.advice().isEmpty() || failure.recovery() == RecoveryAdvice.RECOMMENDED,
-                failure.id().wireName());
+        assertTrue(!failure.retry() || !failure.advice().isEmpty(), failure.id().wireName());
         Evidence evidence = EvidenceFixture.of(3).evidence();
         Stream.concat(
                         Stream.of(

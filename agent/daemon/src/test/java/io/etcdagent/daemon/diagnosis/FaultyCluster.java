@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
@@ -183,15 +185,16 @@ final class FaultyCluster implements AutoCloseable {
 
     /** Diagnoses the faulty member. */
     DiagnosisReport diagnose() {
-        return new Diagnostics(
+        HealthObservation observation = observe();
+return new Diagnostics(
                         identity,
                         faultyMember.unit(),
-                        this::observe,
+                        
                         this::discoverMember,
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         () -> Marks.NONE)
-                .diagnose(AgentActivity.IDLE);
+                .diagnose(observation, new Context(Intent.NONE, observation.cluster(), PreflightReport.PASSED, Optional.empty(), Optional.empty()));
     }
 
     private HealthObservation observe() {

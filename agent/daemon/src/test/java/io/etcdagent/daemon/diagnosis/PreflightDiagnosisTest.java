@@ -1,16 +1,15 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.protocol.RepairAction;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
-import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import java.util.List;
 import java.util.stream.Collectors;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -18,27 +17,28 @@ final class PreflightDiagnosisTest {
 
     @ParameterizedTest
     @CsvSource({
-        "true, , FORCE_NEW_CLUSTER, preflight",
-        "true, , INVALID_CERTIFICATE, preflight",
-        "true, , NO_DATA, preflight",
-        "true, , IGNORED_SETTINGS, ''",
-        "true, , NOT_CHECKED, ''",
-        "false, NOT_RECOMMENDED, VERSION_SKEW, preflight other",
-        "false, NOT_RECOMMENDED, IGNORED_SETTINGS, other preflight",
-        "false, RECOMMENDED, NO_DATA, other",
-        "false, RECOMMENDED, SETTINGS_REJECTED, other preflight"
+        "healthy, FORCE_NEW_CLUSTER, preflight, FIX_MANUALLY",
+        "healthy, INVALID_CERTIFICATE, preflight, FIX_MANUALLY",
+        "healthy, NO_DATA, preflight, STOP",
+        "healthy, IGNORED_SETTINGS, '', NONE",
+        "healthy, NOT_CHECKED, '', NONE",
+        "stopped, VERSION_SKEW, preflight stopped, FIX_MANUALLY",
+        "stopped, IGNORED_SETTINGS, stopped preflight, START",
+        "wiped, NO_DATA, wiped, RECOVER",
+        "wiped, VOLUME_NOT_MOUNTED, volume-not-mounted, FIX_MANUALLY",
+        "wiped, SETTINGS_REJECTED, wiped preflight, FIX_MANUALLY"
     })
-    void merge_addsOnlyUnexplainedPreflightFindings(
-            boolean healthy, @Nullable RecoveryAdvice existingAdvice, Kind kind, String expected) {
-        List<FindingView> findings = existingAdvice == null
-                ? List.of()
-                : List.of(new FindingView("other", "", null, List.of(), List.of(), "", existingAdvice));
-        DiagnosisReport report =
-                new DiagnosisReport("1", "m1", "host1", healthy, "", findings, List.of(), List.of(), List.of(), "");
+    void diagnose_addsOnlyUnexplainedPreflightFindings(String state, Kind kind, String expected, RepairAction action) {
+        EvidenceFixture fixture = state.equals("healthy") ? EvidenceFixture.of(3)
+                : EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+        if (state.equals("wiped")) {
+            fixture.disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY));
+        }
 
-        DiagnosisReport merged =
-                PreflightDiagnosis.merge(report, new PreflightReport(List.of(new PreflightFinding(kind, "", ""))));
+        DiagnosisReport report = Diagnosis.of(fixture.preflight(kind).evidence());
 
-        assertEquals(expected, merged.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
+        assertEquals(expected, report.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
+        assertEquals(action, report.action());
+        assertTrue(report.findings().stream().skip(1).allMatch(finding -> finding.nextSteps().isEmpty()));
     }
 }

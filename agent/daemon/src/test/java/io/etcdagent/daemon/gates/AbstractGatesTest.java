@@ -68,7 +68,8 @@ abstract class AbstractGatesTest {
                 expectedOrder, results.stream().map(AbstractGatesTest::gateId).toList());
         for (GateView result : results) {
             assertFalse(result.evidence().isBlank(), result.name());
-            assertEquals(result.passed(), result.advice().isEmpty(), result.name());
+            // A failure without a remedy of its own gets the plan, which RepairPlannerTest requires to have a step.
+assertTrue(!result.passed() || result.advice().isEmpty(), result.name());
             assertTrue(result.causedBy() == null || results.stream().anyMatch(result::isCausedBy), result.name());
         }
         assertEquals(

@@ -7,7 +7,6 @@ import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.assessment.ConfiguredMember;
-import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
@@ -324,8 +323,7 @@ class StopGatesTest extends AbstractGatesTest {
                 threeMembers().servedBy(id(9), OTHER_CLUSTER),
                 GateId.CLUSTER_REACHABLE,
                 "The local endpoint is served by member 8000000000000009 of cluster bad, but this agent belongs to"
-                        + " cluster " + ClusterFixture.CLUSTER_ID.hex() + " (recorded in /state/members.json).",
-                RollbackDetector.ACCEPT_COMMAND);
+                        + " cluster " + ClusterFixture.CLUSTER_ID.hex() + " (recorded in /state/members.json).");
         assertMessages(
                 threeMembers().configured(Optional.of(configured("m2", Optional.empty()))),
                 GateId.SAME_MEMBER,
@@ -334,14 +332,11 @@ class StopGatesTest extends AbstractGatesTest {
         assertMessages(
                 threeMembers().unreachable(2),
                 GateId.OTHERS_HEALTHY,
-                "m2 (8000000000000002) is unreachable: refused",
-                "On m2, run: etcd-agentctl diagnose");
+                "m2 (8000000000000002) is unreachable: refused");
         assertMessages(
                 threeMembers().rolledBack(2),
                 GateId.OTHERS_HEALTHY,
-                "m2 (8000000000000002) was rolled back",
-                "On m2, run: etcd-agentctl diagnose",
-                RollbackDetector.ACCEPT_COMMAND);
+                "m2 (8000000000000002) was rolled back");
         assertMessages(
                 threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
                 GateId.ONE_LEADER,

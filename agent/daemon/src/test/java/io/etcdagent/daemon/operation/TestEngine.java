@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
@@ -26,7 +27,6 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.ProcessLauncher;
-import io.etcdagent.protocol.DiagnosisReport;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -38,8 +38,7 @@ import org.jspecify.annotations.Nullable;
 public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
-    private static final DiagnosisReport NO_FINDINGS =
-            new DiagnosisReport("", "", "", false, "", List.of(), List.of(), List.of(), List.of(), "");
+    
 
     private final EtcdFailover etcd;
     private final EtcdConnections connections;
@@ -64,7 +63,7 @@ public final class TestEngine {
                 List::of,
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
-                observation -> NO_FINDINGS,
+                observation -> EvidenceFixture.of(3).assess(), intent -> List.of(),
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE));
         this.coordination = new Coordination(

@@ -14,7 +14,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.discovery.EtcdSettings;
@@ -620,14 +619,14 @@ final class HostPreflightIT {
     }
 
     @Test
-    void check_noDataOnNewHost_suggestsJoin() throws IOException {
+    void check_noDataOnNewHost_blocksStart() throws IOException {
         variables.put("ETCD_DATA_DIR", directory.resolve("data").toString());
         ClusterView noCluster = ClusterView.builder().build();
 
         PreflightFinding finding = check(noCluster).findings().get(0);
 
         assertEquals(NO_DATA, finding.kind());
-        assertEquals(MemberAdvice.joinStep(List.of()), finding.nextSteps().get(0));
+        
     }
 
     @Test

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import java.util.stream.Collectors;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -14,7 +15,6 @@ import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.SimulatedOperator.RepairFailedException;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
@@ -46,9 +46,9 @@ import org.junit.jupiter.params.provider.ValueSource;
  */
 class AdviceSimulationTest {
 
-    private static final String JOIN_OTHER_CLUSTER = "recover --yes --override data-unusable --reason test";
+    private static final String JOIN_OTHER_CLUSTER = "join http://host2:2379 --yes --accept-loss host1";
 
-    private static final String REBUILD = "rebuild --override members-lost --reason test";
+    private static final String REBUILD = "rebuild";
     private static final int LOST_WRITES = 200;
 
     private static final class Cluster {
@@ -78,11 +78,20 @@ class AdviceSimulationTest {
             return output.steps();
         }
 
-        private boolean suggestsStop(SimulatedHost host) {
-            return run(host, "diagnose", Outcome.SUCCEEDED).stream()
-                    .flatMap(step -> Stream.ofNullable(step.command()))
-                    .flatMap(line -> CommandParser.parse(line).stream())
-                    .anyMatch(part -> part.command() == Command.Systemctl.STOP_ETCD);
+        /** Runs a command, and repeats it with the consent if it asks for one. */
+        private void runWithConsent(SimulatedHost host, String line) throws ApiException, RequestRefusedException {
+            Shell.Output output = shell.run(host, line);
+            if (output.outcome() == Outcome.REFUSED) {
+                String names = fixture.lastOperation(host).gates().stream()
+                        .flatMap(gate -> Stream.ofNullable(gate.loss())).flatMap(List::stream).collect(Collectors.joining(","));
+                assertFalse(names.isEmpty(), output.summary());
+                output = shell.run(host, line + " --accept-loss " + names);
+            }
+            assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
+        }
+
+        private List<String> advice(SimulatedHost host) {
+            return commandsOf(run(host, "diagnose", Outcome.SUCCEEDED));
         }
 
         /** Starts a join on a new host, and returns that host once the join has reached the phase. */
@@ -379,12 +388,9 @@ class AdviceSimulationTest {
             cluster.discardRebuiltCluster();
             assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
             cluster.fixture.settle();
-            for (NextStep step : cluster.run(cluster.host1, JOIN_OTHER_CLUSTER, Outcome.REFUSED)) {
-                if (step.command() != null && step.condition() == null) {
-                    cluster.shell.run(cluster.host2, step.command());
-                }
-            }
-            cluster.run(cluster.host1, JOIN_OTHER_CLUSTER, Outcome.SUCCEEDED);
+            cluster.run(cluster.host1, JOIN_OTHER_CLUSTER, Outcome.REFUSED);
+cluster.repair();
+assertTrue(cluster.fixture.node(cluster.host1).hasQuorum());
         });
     }
 
@@ -467,7 +473,7 @@ class AdviceSimulationTest {
             cluster.lose(cluster.host1);
             cluster.host2.unit().stopManually();
             cluster.fixture.settle();
-            cluster.run(cluster.host2, REBUILD + " --override latest-data", Outcome.SUCCEEDED);
+            cluster.runWithConsent(cluster.host2, "etcd-agentctl rebuild");
             cluster.assertFailsSoon(host);
         });
     }
@@ -507,7 +513,7 @@ class AdviceSimulationTest {
             cluster.lose(cluster.fixture.hosts.subList(2, 5).toArray(SimulatedHost[]::new));
             cluster.changePeerUrl(cluster.host2);
             cluster.fixture.settle();
-            cluster.run(cluster.host1, REBUILD, Outcome.SUCCEEDED);
+            cluster.runWithConsent(cluster.host1, "etcd-agentctl rebuild");
             cluster.fixture.settle();
         });
     }
@@ -533,12 +539,12 @@ class AdviceSimulationTest {
             cluster.host2.powerOn();
             cluster.fixture.settle();
             cluster.fixture.settle();
-            cluster.run(cluster.host2, "recover --yes", Outcome.SUCCEEDED);
+            cluster.runWithConsent(cluster.host2, cluster.advice(cluster.host2).get(0));
         });
     }
 
     @Test
-    void gateFailsAfterOldMemberWasStopped() {
+    void diskFillsUpAfterOldMemberWasStopped() {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.host2;
             cluster.lose(host, cluster.host3);
@@ -546,10 +552,11 @@ class AdviceSimulationTest {
             cluster.inventory.setLost(host, false);
             host.powerOn();
             cluster.fixture.settle();
-            cluster.fixture.submit(host, OperationRequest.of(OperationKind.RECOVER));
+            cluster.fixture.submit(host, OperationRequest.of(OperationKind.JOIN).withEndpoint(cluster.host1.agentEndpoint().toString()).withAcceptLoss(List.of(host.name())));
             assertTrue(cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
             host.fillDisk(Area.DATA);
             cluster.assertFailsSoon(host);
+            assertTrue(host.unit().isStopped());
             host.freeDisk();
         });
     }
@@ -643,7 +650,7 @@ class AdviceSimulationTest {
     }
 
     @Test
-    void agentKeepsStartingMemberOfOldCluster_stopIsNotSuggested() {
+    void agentKeepsStartingMemberOfOldCluster_onlyWaitingIsSuggested() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
             SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
@@ -656,15 +663,15 @@ class AdviceSimulationTest {
             cluster.host1.restoreDiskImage(image);
             cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
             cluster.fixture.settle();
-            assertTrue(cluster.suggestsStop(cluster.host1));
+            assertNotEquals(List.of("etcd-agentctl status"), cluster.advice(cluster.host1));
 
             cluster.run(cluster.host1, "start", Outcome.UNKNOWN);
 
-            assertFalse(cluster.suggestsStop(cluster.host1));
+            assertEquals(List.of("etcd-agentctl status"), cluster.advice(cluster.host1));
 
             cluster.awaitCrashRecovery(cluster.host1);
 
-            assertTrue(cluster.suggestsStop(cluster.host1));
+            assertNotEquals(List.of("etcd-agentctl status"), cluster.advice(cluster.host1));
         });
     }
 
@@ -759,7 +766,7 @@ class AdviceSimulationTest {
             cluster.host2.unit().stopManually();
             host.restartAgent();
             cluster.fixture.settle();
-            cluster.run(cluster.host2, REBUILD + " --override latest-data", Outcome.SUCCEEDED);
+            cluster.runWithConsent(cluster.host2, "etcd-agentctl rebuild");
             cluster.fixture.settle();
             cluster.fixture.settle();
 
@@ -770,7 +777,7 @@ class AdviceSimulationTest {
     }
 
     @Test
-    void replacedHostReturns_itsDataIsDiscardedOnlyWithOverride() {
+    void replacedHostReturns_itsDataIsDiscardedOnlyWithConsent() {
         assertRepaired(3, cluster -> {
             cluster.lose(cluster.host3);
             cluster.repair();
@@ -787,7 +794,7 @@ class AdviceSimulationTest {
     }
 
     @Test
-    void removedHostReturnsWithOnlyCopyOfWrites_itsDataIsDiscardedOnlyWithOverride() {
+    void removedHostReturnsWithOnlyCopyOfWrites_itsDataIsDiscardedOnlyWithConsent() {
         assertRepaired(3, cluster -> {
             SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
             SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
@@ -842,7 +849,7 @@ class AdviceSimulationTest {
     }
 
     @Test
-    void rebuildDidNotExpectToLoseWrites_newerDataIsDiscardedOnlyWithOverride() {
+    void rebuildDidNotExpectToLoseWrites_newerDataIsDiscardedOnlyWithConsent() {
         assertRepaired(2, cluster -> {
             cluster.fixture.clients.stop();
             cluster.fixture.settle();
@@ -853,10 +860,10 @@ class AdviceSimulationTest {
             cluster.host1.restoreDiskImage(image);
             cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
             cluster.fixture.settle();
-            cluster.run(cluster.host1, "rebuild", Outcome.SUCCEEDED);
+            cluster.runWithConsent(cluster.host1, "etcd-agentctl rebuild");
             cluster.fixture.settle();
 
-            cluster.run(cluster.host2, "recover --yes", Outcome.REFUSED);
+            cluster.run(cluster.host2, "join http://host1:2379 --yes", Outcome.REFUSED);
         });
     }
 
@@ -1020,8 +1027,7 @@ class AdviceSimulationTest {
             cluster.fixture.settle();
             cluster.fixture.submit(
                     host,
-                    RepairFixture.overriding(GateId.MEMBERS_LOST, OperationRequest.of(OperationKind.REBUILD))
-                            .withCluster(RepairFixture.TOKEN));
+                    OperationRequest.of(OperationKind.REBUILD).withAcceptLoss(List.of("host2", "host3")));
             assertTrue(
                     phase == Phase.MOVE_ASIDE
                             ? cluster.fixture.awaitDuringOperation(host, host.unit()::isStartBlocked, "the block")
@@ -1078,13 +1084,7 @@ class AdviceSimulationTest {
             cluster.host3.wipeData();
             cluster.restoreOldCluster();
 
-            for (NextStep step : cluster.run(cluster.host2, "health", Outcome.SUCCEEDED)) {
-                if (step.condition() == NextStep.Condition.LOSS_ACCEPTED) {
-                    Shell.Output output = cluster.shell.run(cluster.host1, Objects.requireNonNull(step.command()));
-                    assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
-                    cluster.fixture.settle();
-                }
-            }
+            cluster.runWithConsent(cluster.host1, cluster.advice(cluster.host2).get(0));
             assertEquals(1, cluster.fixture.etcd.servingClusters().size());
         });
     }
@@ -1104,7 +1104,7 @@ class AdviceSimulationTest {
             cluster.fixture.settle();
             assertTrue(host.data().isPresent());
 
-            assertEquals(List.of("etcd-agentctl recover"), commandsOf(cluster.run(host, "start", Outcome.REFUSED)));
+            assertEquals(List.of("etcd-agentctl diagnose"), commandsOf(cluster.run(host, "start", Outcome.REFUSED)));
         });
     }
 

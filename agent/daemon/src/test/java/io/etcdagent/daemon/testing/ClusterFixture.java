@@ -114,7 +114,7 @@ public final class ClusterFixture {
     private final Map<MemberId, Duration> absent = new LinkedHashMap<>();
     private final List<Alarm> alarms = new ArrayList<>();
     private Optional<String> alarmsFailure = Optional.empty();
-    private Optional<String> joiningHost = Optional.empty();
+    private List<ClusterView.OtherCluster> otherClusters = List.of();
     private Optional<String> lostWrites = Optional.empty();
     private Optional<MemberId> local = Optional.of(id(1));
     private boolean hasMemberList = true;
@@ -326,11 +326,6 @@ public final class ClusterFixture {
         return rolledBack(number);
     }
 
-    public ClusterFixture joiningHost(String host) {
-        joiningHost = Optional.of(host);
-        return this;
-    }
-
     /** Marks the member as flapping without changing its status. */
     public ClusterFixture flapping(int number) {
         flapping.put(id(number), new Connectivity.Flapping(4, true));
@@ -341,6 +336,12 @@ public final class ClusterFixture {
     public ClusterFixture absent(int number) {
         absent.put(id(number), Duration.ofHours(1));
         return unreachable(number, Liveness.UNKNOWN);
+    }
+
+    /** Makes the given cluster live at the address of one of its members. */
+    public ClusterFixture otherCluster(int number, MemberList other) {
+        otherClusters = List.of(new ClusterView.OtherCluster(Observations.endpoint(number), other));
+        return this;
     }
 
     public ClusterFixture lostWrites(String message) {
@@ -453,7 +454,7 @@ public final class ClusterFixture {
                 .observedAtNanos(observedAt)
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites, List.of()))
-                .joiningHost(joiningHost)
+                .otherClusters(otherClusters)
                 .connectivity(new Connectivity(flapping, absent))
                 .build();
     }
