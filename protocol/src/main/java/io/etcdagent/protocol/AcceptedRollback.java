@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * The response to {@code POST /v1/rollback/accept}.
  *
  * @param revision the revision at which the members' data was compared
- * @param excluded the names of the members that did not respond. Their data is not accepted
+ * @param excluded the names of the voters that were not serving and were removed from the cluster
  * @param abortedRollout the ID of the rollout that was running or paused, if any
  * @param next the steps that replace the excluded members
  */
@@ -23,16 +23,9 @@ public record AcceptedRollback(
     /** Returns a result with the next steps for its excluded members. */
     public static AcceptedRollback of(
             String clusterId, long revision, List<String> excluded, @Nullable String abortedRollout) {
+        NextStep step =
+                NextStep.diagnose().withPurpose("To see how to add it again");
         return new AcceptedRollback(
-                clusterId,
-                revision,
-                excluded,
-                abortedRollout,
-                excluded.stream()
-                        .map(
-                                NextStep.run(
-                                                "etcd-agentctl recover --override data-unusable --reason 'the cluster was restored'")
-                                        ::on)
-                        .toList());
+                clusterId, revision, excluded, abortedRollout, excluded.stream().map(step::on).toList());
     }
 }

@@ -90,6 +90,13 @@ public record GateView(
                 .toList();
     }
 
+    /** Returns the members to name if only the consent to a loss is missing, and otherwise an empty list. */
+    public static List<String> missingConsent(List<GateView> gates) {
+        List<GateView> failed = gates.stream().filter(gate -> !gate.passed).toList();
+        List<String> members = failed.size() == 1 ? failed.get(0).loss : null;
+        return members == null ? List.of() : members;
+    }
+
     /**
      * An option that etcd-agentctl appends to the operator's command line to suggest a retry.
      *
@@ -99,6 +106,9 @@ public record GateView(
     public record RetryOption(String option, @Nullable String value) {
 
         public static final String OVERRIDE = "--override";
+
+        /** Has only a placeholder, because the operator must type the names. */
+        public static final RetryOption ACCEPT_LOSS = new RetryOption("--accept-loss", "MEMBERS");
 
         public static RetryOption override(GateId gate) {
             return new RetryOption(OVERRIDE, gate.wireName());

@@ -3,12 +3,15 @@ package io.etcdagent.ctl;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import java.io.IOException;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Option;
 
 @Command(
         name = "accept-rollback",
@@ -17,23 +20,36 @@ import picocli.CommandLine.Option;
             "After a snapshot or a disk image is restored, the agents report lost writes, rolled-back members or a"
                     + " cluster ID mismatch, and refuse all restarts. Run this once on any restored member to"
                     + " continue with the restored data. The command compares the members' data, which may need a"
-                    + " longer --timeout, and aborts any active rollout. Refused while both the old and the restored cluster are running."
+                    + " longer --timeout, and aborts any active rollout. Refused while both the old and the restored cluster are running.",
+            "Voters that are not serving are removed, so that they cannot return with the discarded data. You must type"
+                    + " their names, or this member's name if there are none, or pass them with --accept-loss."
         },
-        footer = {"  etcd-agentctl accept-rollback --reason 'restored the nightly snapshot'"})
+        footer = {"  etcd-agentctl accept-rollback"})
 final class AcceptRollbackCommand implements Subcommand {
 
     @Mixin
     private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
-    @Option(
-            names = "--force",
-            description = "Assume that unreachable members of the old cluster are down and that the members'"
-                    + " data matches, even if this cannot be verified")
-    private boolean force;
+    @Mixin
+    private final RequestOptions.LossOption loss = new RequestOptions.LossOption();
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-        AcceptRollbackRequest request = new AcceptRollbackRequest(reason.require("accept-rollback"), force);
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
+        try {
+            return accept(ctl, loss.members());
+        } catch (AgentProblemException e) {
+            List<String> members = GateView.missingConsent(e.gates());
+            if (members.isEmpty() || loss.members() != null || !ctl.terminal().interactive()) {
+                throw e;
+            }
+            NoticeLayout.format(EtcdAgentCtl.toNotice(e.problem()), Color.YELLOW, e.gates())
+                    .forEach(ctl.terminal()::printError);
+            return ctl.confirmLoss(members) ? accept(ctl, members) : ctl.reportNotConfirmed();
+        }
+    }
+
+    private ExitCode accept(EtcdAgentCtl ctl, @Nullable List<String> members) throws AgentException, CommandException {
+        AcceptRollbackRequest request = new AcceptRollbackRequest(reason.text(), members);
         return ctl.print(ctl.request(agent -> agent.acceptRollback(request)), AcceptRollbackCommand::format);
     }
 
@@ -45,7 +61,7 @@ final class AcceptRollbackCommand implements Subcommand {
             notice = notice.withDetail("Rollout " + result.abortedRollout() + " was aborted.");
         }
         for (String member : result.excluded()) {
-            notice = notice.withDetail(member + " is unreachable and may have different data. Do not start it.");
+            notice = notice.withDetail(member + " was removed from the cluster. Its data is still on its host.");
         }
         notice = notice.withDetail(
                 "Restart clients that cache revisions, unless the restore used --bump-revision and --mark-compacted.");

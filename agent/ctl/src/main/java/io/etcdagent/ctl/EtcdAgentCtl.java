@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -166,23 +167,21 @@ final class EtcdAgentCtl {
         this.parseResult = parseResult;
     }
 
-    /**
-     * Returns the current command line plus the options that make the failed gates pass, or empty if there are none.
-     */
-    Optional<FollowUpCommand> retryCommand(List<GateView> gates) {
-        return parseResult == null ? Optional.empty() : FollowUpCommand.forRetry(gates, parseResult);
-    }
-
-    /** Adds the {@link #retryCommand}, if any, to a refusal notice. */
+    /** Adds the current command line with the options that make the failed gates pass, if there are any. */
     Notice withRetryStep(Notice refusal, List<GateView> gates) {
-        if (gates.stream().allMatch(GateView::passed)) {
+        if (parseResult == null || gates.stream().allMatch(GateView::passed)) {
             return refusal;
         }
-        return retryCommand(gates)
-                .map(command -> refusal.withNext(
-                        command.hasOption("--dry-run") ? "To see the plan anyway" : "To proceed anyway",
-                        command.toString()))
+        return FollowUpCommand.forRetry(gates, parseResult)
+                .map(refusal::withNext)
                 .orElse(refusal);
+    }
+
+    /** Asks for the consent to a loss, and returns whether the operator has typed exactly the given names. */
+    boolean confirmLoss(List<String> members) throws IOException {
+        String input = terminal.prompt("To accept the loss, type the names of the members whose data is given up:")
+                .orElse("");
+        return Set.copyOf(List.of(input.split("[,\\s]+"))).equals(Set.copyOf(members));
     }
 
     ExitCode reportNotConfirmed() {

@@ -2,6 +2,7 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.util.ArrayList;
 import java.util.List;
@@ -60,8 +61,10 @@ final class FollowUpCommand {
 
     /**
      * Copies a command line and adds the retry options of the gates. Returns empty if a failed gate has no such option.
+     * An override or a loss cannot be accepted by pasting: the reason and the names are placeholders that the agent
+     * rejects.
      */
-    static Optional<FollowUpCommand> forRetry(List<GateView> gates, ParseResult parseResult) {
+    static Optional<NextStep> forRetry(List<GateView> gates, ParseResult parseResult) {
         FollowUpCommand result = of(parseResult);
         for (GateView gate : gates) {
             RetryOption retry = gate.retryWith();
@@ -78,10 +81,23 @@ final class FollowUpCommand {
             }
             result.arguments.add(new Argument(retry.option(), retry.value()));
         }
-        if (result.hasOption(RetryOption.OVERRIDE) && !result.hasOption("--reason")) {
-            result.addOption("--reason", "confirmed by the operator");
+        if (!GateView.missingConsent(gates).isEmpty()) {
+            // The dry run has already shown the plan.
+            result.removeOption("--dry-run");
         }
-        return Optional.of(result);
+        List<String> placeholders = new ArrayList<>();
+        RetryOption consent = RetryOption.ACCEPT_LOSS;
+        if (result.hasOption(consent.option())) {
+            result.removeOption(consent.option()).addOption(consent.option(), consent.value());
+            placeholders.add("the names");
+        }
+        if (result.hasOption(RetryOption.OVERRIDE)) {
+            result.removeOption("--reason").addOption("--reason", "TEXT");
+            placeholders.add("your reason");
+        }
+        String purpose = (result.hasOption("--dry-run") ? "To see the plan anyway" : "To proceed anyway")
+                + (placeholders.isEmpty() ? "" : ", fill in " + String.join(" and ", placeholders));
+        return Optional.of(new NextStep(purpose, result.toString()));
     }
 
     private static CommandSpec leafCommand(ParseResult parseResult) {

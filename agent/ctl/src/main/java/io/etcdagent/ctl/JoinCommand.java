@@ -20,14 +20,16 @@ import picocli.CommandLine.Parameters;
                     + " initial-cluster settings are ignored. The command lists the"
                     + " members and asks for confirmation. The host joins"
                     + " as a learner and is promoted once it has caught up. Old data is moved aside, and a failed join is undone.",
+            "This is also how a host returns to a cluster that was rebuilt, restored or forked without it.",
             "With --replace, a dead member is removed first. A live member is removed last, after the new one has been verified.",
-            "Gates that can be overridden: no-client-data, host-lost, no-alarm, preflight, settled."
+            "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss.",
+                "Gates that can be overridden: host-lost, no-alarm, preflight, settled."
         },
         footer = {
             "  etcd-agentctl join https://10.0.0.1:2379 --dry-run",
             "  etcd-agentctl join https://10.0.0.1:2379 --replace etcd-3"
         })
-final class JoinCommand extends OperationCommands.OperationCommand {
+final class JoinCommand extends OperationCommands.ReplacingCommand {
 
     @Parameters(paramLabel = "ENDPOINT", description = "Client URL of any voter in the cluster")
     private String endpoint = "";
@@ -38,9 +40,6 @@ final class JoinCommand extends OperationCommands.OperationCommand {
     @Mixin
     private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
-    @Mixin
-    private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
-
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException, InterruptedException {
         if (!endpoint.matches("https?://[^/,]+:\\d+/?")) {
@@ -48,8 +47,7 @@ final class JoinCommand extends OperationCommands.OperationCommand {
         }
         OperationRequest request = request(OperationKind.JOIN)
                 .withEndpoint(endpoint.replaceFirst("/$", ""))
-                .withMember(replace)
-                .withSettleSeconds(settle.seconds());
+                .withMember(replace);
         return new OperationRunner(ctl).runIfConfirmed(request, confirmation, this::confirmationPrompt);
     }
 

@@ -75,6 +75,9 @@ final class NoticeLayout {
             if (remedy != null && !gate.passed()) {
                 table.addRow("", remedy);
             }
+            if (gate.loss() != null) {
+                table.addRow("", "Members whose data is given up: " + String.join(", ", gate.loss()));
+            }
         }
         return indent(table.lines());
     }

@@ -7,7 +7,6 @@ import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.LockView.DisruptionView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -45,6 +44,21 @@ final class OperationCommands {
 
         OperationRequest request(OperationKind kind) throws CommandException {
             return OperationRequest.of(kind).withReason(reason.text()).withOverrides(overrides.gates(reason));
+        }
+    }
+
+    /** The base class of commands that replace the member's data. */
+    abstract static class ReplacingCommand extends OperationCommand {
+
+        @Mixin
+        private final RequestOptions.LossOption loss = new RequestOptions.LossOption();
+
+        @Mixin
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+        @Override
+        OperationRequest request(OperationKind kind) throws CommandException {
+            return super.request(kind).withAcceptLoss(loss.members()).withSettleSeconds(settle.seconds());
         }
     }
 
@@ -302,24 +316,22 @@ final class OperationCommands {
                 "The old member is removed permanently. Refused while the local member is responding (run 'stop' first),"
                         + " while another member is unhealthy, or without quorum (see 'rebuild'). If"
                         + " the member was stopped for maintenance, the recovery also ends the maintenance.",
-                "Gates that can be overridden: data-unusable, no-alarm, preflight, settled."
+                "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss.",
+                "Gates that can be overridden: no-alarm, preflight, settled."
             },
             footer = {
                 "  etcd-agentctl recover --dry-run",
                 "  etcd-agentctl recover --reason 'restored from a disk snapshot'"
             })
-    static final class RecoverCommand extends OperationCommand {
+    static final class RecoverCommand extends ReplacingCommand {
 
         @Mixin
         private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
-        @Mixin
-        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
-
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request = request(OperationKind.RECOVER).withSettleSeconds(settle.seconds());
+            OperationRequest request = request(OperationKind.RECOVER);
             return new OperationRunner(ctl).runIfConfirmed(request, confirmation, RecoverCommand::confirmationPrompt);
         }
 
@@ -337,18 +349,18 @@ final class OperationCommands {
                         + " are missing from that data are lost. Run this on one node only: the one with the"
                         + " latest data. Then join the other nodes, one at a time, with the printed command."
                         + " Their old data is kept.",
-                "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by entering the cluster token or ID (see --confirm)."
+                "Refused while a quorum of voters is running. You must type the names of the members whose data is given up, or pass them with --accept-loss."
                         + " To restore a backup into a healthy cluster, first stop etcd on the"
                         + " other hosts.",
                 "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
                         + " the installed etcd is too old to support this.",
-                "Gates that can be overridden: members-lost, intact-data, wal-applied, latest-data, no-alarm, preflight, settled."
+                "Gates that can be overridden: intact-data, no-alarm, preflight, settled."
             },
             footer = {
                 "  etcd-agentctl rebuild --dry-run",
                 "  etcd-agentctl rebuild --backup etcd-20261123T030000Z-r41.db"
             })
-    static final class RebuildCommand extends OperationCommand {
+    static final class RebuildCommand extends ReplacingCommand {
 
         @Option(names = "--dry-run", description = "Show each member's data and the plan without changing anything")
         private boolean dryRun;
@@ -360,55 +372,16 @@ final class OperationCommands {
                         "Restore this backup instead of using the member's data: a path, or a name from 'etcd-agentctl backup list'")
         private @Nullable String backup;
 
-        @Option(
-                names = "--confirm",
-                paramLabel = "NAME",
-                description = "Confirm without a prompt. NAME is the cluster's ETCD_INITIAL_CLUSTER_TOKEN, or its ID if"
-                        + " there is no token")
-        private @Nullable String clusterName;
-
-        @Mixin
-        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
-
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRequest request =
+                    request(OperationKind.REBUILD).withBackup(backup).withDryRun(dryRun);
             OperationRunner runner = new OperationRunner(ctl);
-            if (dryRun) {
-                OperationView plan = runner.runToCompletion(rebuildRequest(clusterName));
-                if (plan.state() == OperationState.SUCCEEDED && !ctl.isJson()) {
-                    ctl.retryCommand(plan.gates())
-                            .map(command -> new NextStep(
-                                    "To rebuild",
-                                    command.removeOption("--dry-run").toString()))
-                            .ifPresent(step -> ctl.terminal().print(NoticeLayout.formatNextSteps(List.of(step))));
-                }
-                return ExitCode.of(plan.state());
-            }
-            if (clusterName != null) {
-                return runner.run(rebuildRequest(clusterName));
-            }
-            if (!ctl.terminal().interactive()) {
-                throw CommandException.usage(
-                        "Cannot ask for confirmation without a terminal. To confirm, pass the cluster token or ID with"
-                                + " --confirm. To see the plan, add --dry-run.");
-            }
-            if (runner.runToCompletion(rebuildRequest(null).withDryRun(true)).state() != OperationState.SUCCEEDED) {
-                return ExitCode.REFUSED;
-            }
-            String input = ctl.terminal()
-                    .prompt("Writes after the restored revision will be lost. To rebuild, enter the cluster token or ID"
-                            + " (shown above):")
-                    .orElse("");
-            return input.isEmpty() ? ctl.reportNotConfirmed() : runner.run(rebuildRequest(input));
-        }
-
-        private OperationRequest rebuildRequest(@Nullable String cluster) throws CommandException {
-            return request(OperationKind.REBUILD)
-                    .withSettleSeconds(settle.seconds())
-                    .withDryRun(dryRun)
-                    .withCluster(cluster)
-                    .withBackup(backup);
+            // The agent refuses every rebuild without consent, and says whom to name.
+            return dryRun || request.acceptLoss() != null || !ctl.terminal().interactive()
+                    ? runner.run(request)
+                    : runner.runWithPrompt(request, plan -> "Rebuild the cluster?");
         }
     }
 

@@ -5,6 +5,7 @@ import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -41,12 +42,12 @@ final class OperationRunner {
     }
 
     ExitCode run(OperationRequest request) throws AgentException, CommandException, InterruptedException {
-        return ExitCode.of(runToCompletion(request).state());
+        return ExitCode.of(runToCompletion(request, /* prompting= */ false).state());
     }
 
     /**
-     * Runs an operation that needs confirmation. Without {@code --dry-run} or {@code --yes}, shows a dry run first, and
-     * continues only if there is something to do and the operator confirms it.
+     * Runs an operation that needs confirmation. Prompts unless {@code --dry-run}, {@code --yes} or {@code
+     * --accept-loss} is given.
      *
      * @param prompt builds the confirmation prompt from the result of the dry run
      */
@@ -55,26 +56,37 @@ final class OperationRunner {
             RequestOptions.ConfirmationOptions options,
             Function<OperationView, String> prompt)
             throws AgentException, CommandException, IOException, InterruptedException {
-        if (options.isDryRun() || options.isConfirmed()) {
+        if (options.isDryRun() || options.isConfirmed() || request.acceptLoss() != null) {
             return run(request.withDryRun(options.isDryRun()));
         }
         ctl.requireInteractive();
-        OperationView plan = runToCompletion(request.withDryRun(true));
-        if (plan.state() != OperationState.SUCCEEDED) {
+        return runWithPrompt(request, prompt);
+    }
+
+    /**
+     * Shows a dry run, and continues only if there is something to do and the operator confirms it. If data would be
+     * given up, the consent to that loss replaces the given prompt.
+     */
+    ExitCode runWithPrompt(OperationRequest request, Function<OperationView, String> prompt)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        OperationView plan = runToCompletion(request.withDryRun(true), /* prompting= */ true);
+        List<String> loss = GateView.missingConsent(plan.gates());
+        if (plan.state() != (loss.isEmpty() ? OperationState.SUCCEEDED : OperationState.REFUSED)) {
             return ExitCode.REFUSED;
         }
         if (plan.skipped()) {
             return ExitCode.OK;
         }
-        if (!terminal.confirm(prompt.apply(plan))) {
+        boolean confirmed = loss.isEmpty() ? terminal.confirm(prompt.apply(plan)) : ctl.confirmLoss(loss);
+        if (!confirmed) {
             return ctl.reportNotConfirmed();
         }
         // The agent refuses a join if the endpoint no longer belongs to the cluster that was confirmed.
-        return run(plan.targetCluster() == null ? request : request.withCluster(plan.targetCluster()));
+        return run(request.withCluster(plan.targetCluster()).withAcceptLoss(loss.isEmpty() ? null : loss));
     }
 
     /** Runs an operation and returns its final state. */
-    OperationView runToCompletion(OperationRequest request)
+    private OperationView runToCompletion(OperationRequest request, boolean prompting)
             throws AgentException, CommandException, InterruptedException {
         OperationView operation = submit(request);
         if (operation.state() == OperationState.RUNNING) {
@@ -85,7 +97,9 @@ final class OperationRunner {
         }
         if (!ctl.isJson()) {
             Notice notice = toNotice(operation);
-            if (operation.state() == OperationState.REFUSED) {
+            boolean promptFollows =
+                    prompting && !GateView.missingConsent(operation.gates()).isEmpty();
+            if (operation.state() == OperationState.REFUSED && !promptFollows) {
                 notice = ctl.withRetryStep(notice, operation.gates());
             }
             Color color = color(operation.state());

@@ -71,6 +71,22 @@ final class RequestOptions {
         }
     }
 
+    static final class LossOption {
+
+        @Option(
+                names = "--accept-loss",
+                paramLabel = "MEMBERS",
+                split = ",",
+                hideParamSyntax = true,
+                description = "Give up the data of these members (names, separated by commas) without a prompt")
+        private @Nullable List<String> members;
+
+        @Nullable
+        List<String> members() {
+            return members;
+        }
+    }
+
     static final class SettleOption {
 
         @Option(

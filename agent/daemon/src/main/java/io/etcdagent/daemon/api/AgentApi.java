@@ -35,6 +35,7 @@ import io.etcdagent.protocol.UsersView;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The services behind the API routes, shared by all listeners. Methods may block for the duration of a few etcd calls.
@@ -58,7 +59,7 @@ public record AgentApi(
     /** Accepts an intentional restore of the cluster. */
     @FunctionalInterface
     public interface RollbackAcceptor {
-        AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException;
+        AcceptedRollback accept(String requestedBy, String reason, @Nullable List<String> acceptLoss) throws RequestRefusedException;
     }
 
     /** Decides whether a pending systemd job may stop etcd. */

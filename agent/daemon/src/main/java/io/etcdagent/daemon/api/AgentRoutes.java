@@ -262,7 +262,7 @@ public final class AgentRoutes {
         AcceptRollbackRequest body = RequestParser.parseAcceptRollback(request);
         try {
             return agent.rollbackAcceptor()
-                    .accept(request.caller().name(), RequestParser.normalizeReason(body.reason()), body.force());
+                    .accept(request.caller().name(), RequestParser.normalizeReason(body.reason()), body.acceptLoss());
         } catch (RequestRefusedException e) {
             throw OperationsApi.toApiException(e);
         }

@@ -2,6 +2,8 @@ package io.etcdagent.daemon.gates;
 
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationRequest;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -28,9 +30,15 @@ public final class LossGate {
         if (members.isEmpty()) {
             return GateView.pass(GateId.LOSS_ACCEPTED, evidence);
         }
-        GateView gate = accepted != null && accepted.containsAll(members)
-                ? GateView.pass(GateId.LOSS_ACCEPTED, evidence)
-                : GateView.fail(GateId.LOSS_ACCEPTED, evidence);
-        return gate.withLoss(members.stream().distinct().sorted().toList());
+        // A name from etcd may contain separators, which would make it impossible to enter.
+        List<String> names = sanitize(members);
+        GateResult result = accepted != null && sanitize(accepted).containsAll(names)
+                ? GateResult.pass(evidence)
+                : GateResult.fail(evidence).withRetry(RetryOption.ACCEPT_LOSS);
+        return result.toView(GateId.LOSS_ACCEPTED).withLoss(names);
+    }
+
+    private static List<String> sanitize(List<String> names) {
+        return names.stream().map(NextStep::sanitizeName).distinct().sorted().toList();
     }
 }

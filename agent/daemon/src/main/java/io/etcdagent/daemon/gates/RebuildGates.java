@@ -9,20 +9,18 @@ import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.unit.ManualCommands;
-import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
-import io.etcdagent.protocol.NextStep.Scope;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.util.ArrayList;
@@ -36,20 +34,12 @@ import java.util.function.Predicate;
 /** The gates for creating a new cluster from the data on this node. */
 public final class RebuildGates {
 
-    /** The gates in display order. */
+    /** The gates in display order. {@link #checkLoss} follows if they pass. */
     public static final List<Gate<RebuildContext>> GATES = List.of(
             hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
             hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
-            soft(GateId.MEMBERS_LOST, RebuildGates::membersLost),
             hard(GateId.DATA_SOURCE, context -> dataSource(context.source())),
-            soft(GateId.INTACT_DATA, RebuildGates::intactData),
-            soft(GateId.WAL_APPLIED, RebuildGates::walApplied),
-            soft(GateId.LATEST_DATA, RebuildGates::latestData),
-            hard(GateId.CONFIRMED, context -> confirmed(context.confirmation())));
-
-    /** The gates whose override accepts a loss of writes. */
-    public static final Set<GateId> WRITE_LOSS_GATES =
-            Set.of(GateId.MEMBERS_LOST, GateId.LATEST_DATA, GateId.WAL_APPLIED);
+            soft(GateId.INTACT_DATA, RebuildGates::intactData));
 
     private RebuildGates() {}
 
@@ -69,8 +59,23 @@ public final class RebuildGates {
             Lag lag,
             WalState wal,
             Optional<String> corruption,
-            Confirmation confirmation,
             ManualCommands manualCommands) {
+
+        /** Returns the number of committed entries that are known to be missing from the source. */
+        public long lostEntries() {
+            return lag.entries() + unappliedWrites();
+        }
+
+        private long unappliedWrites() {
+            return wal instanceof WalState.Backlog backlog ? backlog.committed() : 0;
+        }
+
+        /** Returns whether the peer has more data than the source, or is running and does not tell. */
+        private boolean mayBeNewer(Peer peer) {
+            return peer.isAliveButUnresponsive()
+                    || peer.revision().orElse(0) > source.revision()
+                    || peer.commitIndex().orElse(0) > lag.sourceIndex().orElse(0);
+        }
 
         private List<Peer> peers(Predicate<Peer> filter) {
             return peers.stream().filter(filter).toList();
@@ -153,18 +158,16 @@ public final class RebuildGates {
      * @param index the consistent index
      * @param memberIds the hexadecimal IDs of the members stored in the file
      * @param error a sentence that explains why the file is unusable; empty if it is usable
-     * @param latestBackup the name of the latest local backup, which is suggested instead of an unreadable file
      */
     public record DataSource(
             String description,
             long revision,
             long index,
             Set<String> memberIds,
-            Optional<String> error,
-            Optional<String> latestBackup) {
+            Optional<String> error) {
 
-        public static DataSource unreadable(String reason, Optional<String> latestBackup) {
-            return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason), latestBackup);
+        public static DataSource unreadable(String reason) {
+            return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason));
         }
 
         public boolean isReadable() {
@@ -192,160 +195,65 @@ public final class RebuildGates {
         /** The source is a backup, so the WAL is irrelevant. */
         record NotUsed() implements WalState {}
 
-        /**
-         * The number of writes that are only in the WAL.
-         *
-         * @param committed the committed writes, which etcd applies when it starts
-         * @param uncommitted the uncommitted writes, which cannot be applied without a quorum
-         */
-        record Backlog(long committed, long uncommitted) implements WalState {}
+        /** The number of committed writes that are only in the WAL. etcd applies them when it starts. */
+        record Backlog(long committed) implements WalState {}
 
         record Unreadable(String reason) implements WalState {}
     }
-
-    /**
-     * The cluster token or ID with which the operator confirms the rebuild.
-     *
-     * @param providedName the name in the request; may be empty only in a dry run
-     */
-    public record Confirmation(String expectedName, Optional<String> providedName, boolean dryRun) {}
 
     /**
      * Passes if neither this cluster nor a rebuilt successor is serving, and the running voters cannot form a quorum.
      */
     private static GateResult noQuorum(RebuildContext context) {
         ClusterView cluster = context.observation().cluster();
-        String unit = context.manualCommands().unit();
         if (cluster.clusterMismatch().isPresent()) {
-            ClusterMismatch mismatch = cluster.clusterMismatch().get();
-            return fail(mismatch.describe(), mismatch.nextSteps(unit));
+            return fail(cluster.clusterMismatch().get().describe());
         }
         if (!context.otherClusters().isEmpty()) {
-            // A recovery needs a member list to recognize the rebuilt cluster.
-            String joinCommand = cluster.members().isPresent()
-                    ? OtherClusterDetector.JOIN_COMMAND
-                    : MemberAdvice.joinCommand(
-                            context.otherClusters().values().iterator().next().voters());
             return fail(
                     "The peers of this node serve another cluster: "
                             + OtherClusterDetector.describe(context.otherClusters()) + ".",
-                    "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.",
-                    new NextStep("If it is the rebuilt cluster, join it", joinCommand));
+                    "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.");
+        }
+        if (cluster.quorum() == Quorum.SERVING) {
+            return fail(
+                    "The cluster has a quorum: linearizable reads succeed on " + labels(cluster.servingVoters()) + ".",
+                    "To restore the whole cluster from a backup, first stop etcd on all hosts.");
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
-        String stopCommand = "systemctl stop " + ShellWords.quote(unit);
-        NextStep stop = NextStep.run(stopCommand).optional();
-        if (!runningPeers.isEmpty()) {
-            stop = stop.on(runningPeers.stream().map(Peer::host).toList());
-        }
-        List<Member> servingVoters = cluster.servingVoters();
-        if (!servingVoters.isEmpty()) {
-            return fail(
-                    "The cluster has a quorum: linearizable reads succeed on " + labels(servingVoters) + ".",
-                    new NextStep("To replace only this member", "etcd-agentctl recover").optional(),
-                    stop.withPurpose("Before restoring the whole cluster from a backup"));
-        }
         long runningVoters = runningPeers.stream().filter(Peer::voter).count()
                 + (context.local().aliveVoter() ? 1 : 0);
         if (runningVoters >= context.quorum()) {
             String evidence = runningVoters + " voters are running, and the quorum is " + context.quorum()
                     + ". They may be serving clients even though reads by this agent fail.";
-            NextStep diagnose = new NextStep(
-                    "To find out why reads fail (certificates, authentication, slow disk)", "etcd-agentctl diagnose");
-            String purpose = "To stop etcd and rebuild anyway";
             // etcd reports readiness once it is part of a quorum, so a quorum that needs a starting member is unlikely
             // to be serving. A peer that exits whenever the local member rejects it is running only after the stop.
             if (runningVoters == context.quorum() && context.isLocalVoterNotReady()) {
                 return fail(
                         evidence,
-                        diagnose,
-                        new NextStep(purpose, stopCommand).onlyIf(Condition.QUORUM_LOST),
-                        new NextStep("Then check again", "etcd-agentctl rebuild --dry-run")
+                        new NextStep("To rebuild anyway, retry after", context.manualCommands().stop())
                                 .onlyIf(Condition.QUORUM_LOST));
             }
-            return fail(evidence, diagnose, stop.withPurpose(purpose));
+            return fail(evidence, "To rebuild anyway, first stop etcd on their hosts.");
         }
-        return pass("The cluster has no quorum (voters: " + runningVoters + " running, " + context.quorum()
-                + " required).");
-    }
-
-    /**
-     * Passes if the state of every other voter is known and no unresponsive voter can have acknowledged a write that
-     * the rebuild would drop. Otherwise only an operator can determine whether they are serving clients or have newer
-     * data. The local member's uptime is irrelevant, because the member may have been partitioned.
-     *
-     * <p>A leader acknowledges a write before its followers learn that it is committed. The commit index of a
-     * follower, local or remote, therefore does not cover the last writes of a leader that is down.
-     */
-    private static GateResult membersLost(RebuildContext context) {
-        List<Peer> unreachableVoters = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
-        if (!unreachableVoters.isEmpty()) {
-            return failWithOverride(
-                    GateId.MEMBERS_LOST,
-                    "Cannot determine whether these members are down or only unreachable from this host: "
-                            + join(unreachableVoters, Peer::label)
-                            + ". They may be serving clients or have newer data.",
-                    "Restore them if possible. Override this gate only if they are permanently lost and will stay powered off.");
-        }
-        List<Peer> unresponsiveVoters =
-                context.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
-        if (unresponsiveVoters.isEmpty()) {
-            return pass("The state of every other voter is known.");
-        }
-        String remedy =
-                "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost, or if you intend to discard it.";
-        if (context.peers(Peer::voter).size() >= context.quorum()) {
-            return failWithOverride(
-                    GateId.MEMBERS_LOST,
-                    "These unresponsive members may have accepted writes that this node has not received: "
-                            + join(unresponsiveVoters, Peer::label) + ".",
-                    remedy);
-        }
-        if (context.wal() instanceof WalState.Backlog backlog && backlog.uncommitted() > 0) {
-            return failWithOverride(
-                    GateId.MEMBERS_LOST,
-                    "These unresponsive members may have committed the last writes in the local WAL, which a rebuild drops: "
-                            + join(unresponsiveVoters, Peer::label) + ".",
-                    remedy);
-        }
-        List<String> unlistedIds = context.findUnlistedMembers();
-        if (!unlistedIds.isEmpty()) {
-            return failWithOverride(
-                    GateId.MEMBERS_LOST,
-                    "The database lists members that are unknown to this agent: " + String.join(", ", unlistedIds)
-                            + ". They may be serving clients or have newer data.",
-                    "Run the rebuild on one of them. Override this gate only if they are permanently lost.");
-        }
-        return pass("The state of every other voter is known."
-                + " If a voter is down but its data is intact, start it instead of rebuilding.");
+        return pass((cluster.quorum() == Quorum.LOST ? "The cluster has no quorum" : "This host reaches no quorum")
+                + " (voters: " + runningVoters + " running, " + context.quorum() + " required).");
     }
 
     private static GateResult dataSource(DataSource source) {
-        if (source.error().isPresent()) {
-            return fail(
-                    source.error().get(),
-                    "Run the rebuild on another host, or use a backup.",
-                    new NextStep("To list the backups", "etcd-agentctl backup list"),
-                    source.latestBackup()
-                            .map(name -> new NextStep(
-                                            "To preview a rebuild from the latest backup on this host",
-                                            "etcd-agentctl rebuild --dry-run --backup " + ShellWords.quote(name))
-                                    .onlyIf(Condition.LOSS_ACCEPTED))
-                            .orElseGet(() -> new NextStep(
-                                            "To rebuild from a backup", "etcd-agentctl rebuild --backup FILE")
-                                    .optional()));
-        }
-        return pass("The new cluster will be created from " + source.description() + ".");
+        return source.error().isPresent()
+                ? fail(source.error().get(), "Run the rebuild on another host, or use a backup.")
+                : pass("The new cluster will be created from " + source.description() + ".");
     }
 
     /** This gate is soft because a partly corrupt copy may be the only one left. */
     private static GateResult intactData(RebuildContext context) {
         Optional<String> corruption = context.corruption();
         if (corruption.isPresent()) {
-            return failWithOverride(
-                    GateId.INTACT_DATA,
+            return fail(
                     "The data is corrupt: " + corruption.get() + ".",
-                    "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.");
+                    "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.")
+                    .withRetry(RetryOption.override(GateId.INTACT_DATA));
         }
         if (!context.source().isReadable()) {
             return pass("There is no data to check (see data-source).");
@@ -356,91 +264,75 @@ public final class RebuildGates {
                         : "No corruption found so far. The data is checked after etcd stops.");
     }
 
-    private static GateResult walApplied(RebuildContext context) {
-        if (context.wal() instanceof WalState.Unreadable unreadable) {
-            return failWithOverride(
-                    GateId.WAL_APPLIED,
-                    "Cannot determine whether the WAL has writes that are missing from the database: "
-                            + unreadable.reason() + ".",
-                    "Run the rebuild on another host. Override this gate only if there is no better copy.");
-        }
-        if (!(context.wal() instanceof WalState.Backlog backlog)) {
-            return pass("The WAL is not used.");
-        }
-        if (backlog.committed() == 0) {
-            String evidence = "The database contains every committed write in the WAL.";
-            return pass(
-                    backlog.uncommitted() == 0
-                            ? evidence
-                            : evidence + " Later writes that are not marked as committed will be dropped: "
-                                    + backlog.uncommitted() + ".");
-        }
-        String evidence =
-                "Committed writes in the WAL that are missing from the database: " + backlog.committed() + ".";
-        NextStep start = new NextStep(
-                "To apply them, start etcd before you retry",
-                "systemctl start --no-block "
-                        + ShellWords.quote(context.manualCommands().unit()));
-        UnitState unit = context.observation().unit().orElse(null);
-        boolean stopped =
-                !context.local().aliveVoter() && unit != null && unit.activeState() == UnitState.ActiveState.INACTIVE;
-        // Suggest the override only after a start has been attempted.
-        return stopped
-                ? fail(evidence, start)
-                : failWithOverride(
-                        GateId.WAL_APPLIED,
-                        evidence,
-                        "Override this gate only if etcd cannot start or the number does not decrease.",
-                        start);
-    }
-
-    private static GateResult latestData(RebuildContext context) {
-        if (!context.source().isReadable()) {
-            return pass("There is no data to compare (see data-source).");
-        }
-        long revision = context.source().revision();
-        Lag lag = context.lag();
+    /**
+     * Passes if the request names every member that may have writes that the source lacks. That includes each voter
+     * that does not respond, whatever the local data shows: a leader acknowledges a write before its followers learn
+     * that it is committed. If there is no such member, the local one must be named, so that no rebuild is unconfirmed.
+     */
+    public static GateView checkLoss(RebuildContext context, String localName, OperationRequest request) {
+        List<String> members = new ArrayList<>(context.findUnlistedMembers());
         List<String> findings = new ArrayList<>();
+        findings.add("Any writes after revision " + context.source().revision() + " will be lost");
+        Lag lag = context.lag();
         if (lag.entries() > 0) {
-            findings.add("At least " + lag.entries() + " committed entries would be lost: the cluster reached index "
-                    + lag.clusterIndex() + ", but this data "
+            findings.add("At least " + lag.entries() + " committed entries are missing"
                     + (lag.sourceIndex().isPresent()
-                            ? "ends at " + lag.sourceIndex().getAsLong()
-                            : "is from another cluster or from before a rebuild"));
+                            ? ""
+                            : ": the source is from another cluster or from before a rebuild"));
         }
-        context.peers(peer -> peer.isAliveButUnresponsive() || peer.revision().orElse(0) > revision)
-                .forEach(peer -> findings.add(peer.describe()));
-        if (context.local().revision().orElse(0) > revision) {
-            findings.add("The local member's data has revision "
-                    + context.local().revision().getAsLong());
+        members.forEach(id -> findings.add("The database lists member " + id + ", which is unknown to this agent"));
+        for (Peer peer : context.peers()) {
+            if (context.mayBeNewer(peer) || (peer.voter() && peer.commitIndex().isEmpty())) {
+                members.add(peer.host());
+                findings.add(peer.describe());
+            }
         }
-        if (findings.isEmpty()) {
-            return pass("No newer data was found.");
+        Optional<String> localLoss = findLocalLoss(context);
+        localLoss.ifPresent(findings::add);
+        if (localLoss.isPresent() || members.isEmpty()) {
+            members.add(localName);
         }
-        return failWithOverride(
-                GateId.LATEST_DATA,
-                joinSentences(findings) + " This data has revision " + revision + ".",
-                "Rebuild on the host with the latest data, or override this gate to accept the loss.",
-                new NextStep("To compare", "etcd-agentctl rebuild --dry-run").on(Scope.OTHER_HOSTS));
+        GateView gate = LossGate.check(members, joinSentences(findings), request);
+        return gate.passed() ? gate : withAlternative(gate, context);
     }
 
-    private static GateResult confirmed(Confirmation confirmation) {
-        String expectedName = confirmation.expectedName();
-        String providedName = confirmation.providedName().orElse(null);
-        if (expectedName.equals(providedName)) {
-            return pass("The rebuild of cluster '" + expectedName + "' is confirmed.");
+    private static Optional<String> findLocalLoss(RebuildContext context) {
+        if (context.wal() instanceof WalState.Unreadable unreadable) {
+            return Optional.of("The local WAL may have later writes, but cannot be read: " + unreadable.reason());
         }
-        GateResult result = confirmation.dryRun() && providedName == null
-                ? pass("A rebuild must be confirmed by entering '" + expectedName + "'.")
-                : fail(
-                        providedName == null
-                                ? "Confirmation missing: expected '" + expectedName + "'."
-                                : "Confirmation mismatch: expected '" + expectedName + "', got '" + providedName + "'.",
-                        "Make sure that you are on the right host.");
-        return result.withRetry(new RetryOption("--confirm", expectedName));
+        if (context.unappliedWrites() > 0) {
+            return Optional.of("Committed writes that are only in the local WAL: " + context.unappliedWrites());
+        }
+        long revision = context.local().revision().orElse(0);
+        if (revision > context.source().revision()) {
+            return Optional.of("The local member's data has revision " + revision);
+        }
+        return context.wal() instanceof WalState.NotUsed
+                ? Optional.of("The backup replaces any data of the local member")
+                : Optional.empty();
     }
 
-    private static GateResult failWithOverride(GateId gate, String evidence, String remedy, NextStep... nextSteps) {
-        return fail(evidence, remedy, nextSteps).withRetry(RetryOption.override(gate));
+    /** Adds the way to lose less, if there may be one. */
+    private static GateView withAlternative(GateView gate, RebuildContext context) {
+        // etcd applies its WAL even without a quorum, but a start does not help if the last one has failed.
+        boolean mayStart = !context.local().aliveVoter()
+                && context.observation()
+                        .unit()
+                        .filter(unit -> unit.isDown() && !unit.result().equals("exit-code"))
+                        .isPresent();
+        if (context.unappliedWrites() > 0 && mayStart) {
+            return gate.withNext(List.of(new NextStep(
+                    "To keep the writes in the WAL, start etcd before you retry",
+                    "systemctl start --no-block "
+                            + ShellWords.quote(context.manualCommands().unit()))));
+        }
+        List<Peer> newerPeers = context.peers(context::mayBeNewer);
+        if (!newerPeers.isEmpty()) {
+            return gate.withRemedy("A rebuild may lose less on: " + join(newerPeers, Peer::host) + ".");
+        }
+        return context.peers().isEmpty()
+                ? gate
+                : gate.withRemedy("Give up only members that are permanently lost. If they are running behind a"
+                        + " network fault or come back, two clusters will accept writes.");
     }
 }

@@ -81,6 +81,7 @@ public final class EventCounters {
                         Gate.ids(StopGates.GATES),
                         Set.of(GateId.PEER_TLS),
                         Set.of(GateId.DISK_SPACE),
+                        Set.of(GateId.LOSS_ACCEPTED),
                         Gate.ids(RecoverGates.GATES),
                         Gate.ids(RebuildGates.GATES),
                         Gate.ids(NospaceGates.GATES),

@@ -42,9 +42,12 @@ public abstract class Operation {
     /** Returns the result of a dry run, which lists all gates, including those that pass. */
     protected final OperationResult dryRunResult(List<GateView> gates) {
         String noChange = run.request().kind().noChangeMessage();
+        String refusal = GateView.missingConsent(gates).isEmpty()
+                ? "Dry run: the operation would be refused. "
+                : "Dry run: the operation can proceed only if you accept the loss. ";
         OperationResult result = Gate.failed(gates).isEmpty()
                 ? OperationResult.of(OperationState.SUCCEEDED, "Dry run: all gates pass. " + noChange)
-                : OperationResult.of(OperationState.REFUSED, "Dry run: the operation would be refused. " + noChange);
+                : OperationResult.of(OperationState.REFUSED, refusal + noChange);
         return result.withGates(gates);
     }
 }

@@ -15,9 +15,6 @@ import io.etcdagent.daemon.etcd.KeyPage;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.etcd.UrlHost;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
-import io.etcdagent.daemon.gates.RebuildGates.Confirmation;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.Lag;
 import io.etcdagent.daemon.gates.RebuildGates.LocalState;
@@ -50,14 +47,14 @@ public final class RebuildCheck {
     private static final int MAX_PAGE_BYTES = 1 << 20;
 
     /**
-     * The parameters of a rebuild request.
+     * What the operator has agreed to, as of the first check.
      *
      * @param backup the backup to restore, or null to use the local member's data
-     * @param cluster the cluster token or ID that the operator gave as confirmation
+     * @param lostEntries the number of committed entries that were known to be missing from the source
+     * @param soleMember whether the old cluster had no other member
      */
     @Json
-    public record RebuildParameters(
-            @Nullable String backup, @Nullable String cluster, boolean dryRun) {}
+    public record RebuildParameters(@Nullable String backup, long lostEntries, boolean soleMember) {}
 
     /**
      * The state of the local member before the rebuild stopped it.
@@ -113,8 +110,7 @@ public final class RebuildCheck {
      * @param preStopState empty until the rebuild has stopped etcd
      */
     RebuildEvidence collect(
-            RebuildParameters parameters, Optional<PreStopState> preStopState, Optional<String> corruption) {
-        Optional<String> backup = Optional.ofNullable(parameters.backup());
+            Optional<String> backup, Optional<PreStopState> preStopState, Optional<String> corruption) {
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
         Map<URI, MemberList> conflictingClusters = otherClusters.findCompetingClusters();
@@ -149,8 +145,8 @@ public final class RebuildCheck {
                 if (backup.isEmpty()) {
                     long committedIndex = Math.max(sourceIndex, wal.commitIndex());
                     walState = new WalState.Backlog(
-                            wal.count(sourceIndex, committedIndex), wal.count(committedIndex, wal.lastIndex()));
-                    // The wal-applied gate covers the entries up to this index.
+                            wal.count(sourceIndex, committedIndex));
+                    // The backlog covers the entries up to this index.
                     sourceIndex = committedIndex;
                 }
                 sourceIndex = wal.lastUnchangedIndex(sourceIndex, highWaterMark.term());
@@ -169,8 +165,6 @@ public final class RebuildCheck {
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
                         walState,
                         corruption,
-                        new Confirmation(
-                                clusterName(cluster), Optional.ofNullable(parameters.cluster()), parameters.dryRun()),
                         localEtcd.unit().manualCommands()),
                 localState);
     }
@@ -181,18 +175,6 @@ public final class RebuildCheck {
      */
     private static boolean belongsToCluster(DataSource data, Set<String> memberIds) {
         return memberIds.isEmpty() || !Collections.disjoint(data.memberIds(), memberIds);
-    }
-
-    /**
-     * Returns the cluster token or ID that the operator must confirm. etcd's default token is not used, because it is not
-     * unique.
-     */
-    private String clusterName(ClusterView cluster) {
-        return restoredData
-                .clusterToken()
-                .or(() -> cluster.members().map(list -> list.clusterId().hex()))
-                .or(() -> localEtcd.configuredMember().map(ConfiguredMember::name))
-                .orElse("unknown");
     }
 
     private PreStopState capturePreStopState(HealthObservation observation) {
@@ -239,8 +221,8 @@ public final class RebuildCheck {
             case REFUSED -> Liveness.DEAD;
             case UNKNOWN -> Liveness.UNKNOWN;
         };
-        return new Peer(
-                peerUrl.toString(), UrlHost.of(peerUrl), true, liveness, OptionalLong.empty(), OptionalLong.empty());
+        String name = restoredData.configuredName(peerUrl);
+        return new Peer(name + " (" + peerUrl + ")", name, true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 
     /** Reads the revision of a member without a quorum, and returns 0 if that fails. */

@@ -10,7 +10,6 @@ import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
-import io.etcdagent.daemon.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
@@ -27,9 +26,7 @@ import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
 import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -49,7 +46,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Creates a new single-member cluster from the local data or from a backup after a permanent loss of quorum. The other
- * nodes then join it with a {@link RecoverOperation}.
+ * nodes then join it with a {@link JoinOperation}.
  *
  * <p>The restart lock and the disruption record need a quorum, so this operation uses neither. Nothing prevents a
  * second rebuild on an unreachable node, or the old cluster from regaining its quorum. The new cluster therefore gets a
@@ -79,12 +76,8 @@ final class RebuildOperation extends Operation {
     private final OtherClusterDetector otherClusters;
     private final String rebuildKey;
 
-    /** The parameters of the request. A resumed rebuild reads them from its manifest instead. */
-    private final RebuildParameters parameters = new RebuildParameters(
-            run.request().backup(), run.request().cluster(), run.request().dryRun());
-
-    /** The backup to restore, or empty to use the local member's data. */
-    private final Optional<String> backup = Optional.ofNullable(parameters.backup());
+    /** The backup to restore, or empty to use the local member's data. A resumed rebuild reads its manifest instead. */
+    private final Optional<String> backup = Optional.ofNullable(run.request().backup());
 
     /** The first corruption found in the source data, or null if there is none or the data has not been checked yet. */
     private @Nullable String corruption;
@@ -142,7 +135,12 @@ final class RebuildOperation extends Operation {
     private void prepare() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "checking the gates");
         checkBackup();
-        RebuildEvidence evidence = requireGates(parameters, Optional.empty());
+        RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
+        refuseIfGateFails(evidence);
+        RebuildParameters parameters = new RebuildParameters(
+                backup.orElse(null),
+                evidence.context().lostEntries(),
+                evidence.context().peers().isEmpty());
         evidence.context().peers().forEach(peer -> run.reportProgress(peer.describe()));
         long revision = 0;
         if (backup.isPresent()) {
@@ -217,8 +215,7 @@ final class RebuildOperation extends Operation {
     }
 
     private static String describeLoss(RebuildEvidence evidence) {
-        long entries = evidence.context().lag().entries()
-                + (evidence.context().wal() instanceof WalState.Backlog backlog ? backlog.committed() : 0);
+        long entries = evidence.context().lostEntries();
         return "writes after the restored revision are lost"
                 + (entries == 0 ? "" : " (at least " + entries + " entries)");
     }
@@ -241,28 +238,38 @@ final class RebuildOperation extends Operation {
             throws OperationAbortedException, UnitException, IOException {
         if (!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
             throw OperationAbortedException.failed(
-                    Notice.of("etcd was started after the new data was staged and may have accepted writes.")
-                            .withNext("To check whether a rebuild is still needed", "etcd-agentctl health"));
+                    "etcd was started after the new data was staged and may have accepted writes.");
         }
     }
 
-    private RebuildEvidence requireGates(RebuildParameters rebuildParameters, Optional<PreStopState> preStopState)
+    /** Checks the gates again. The consent does not cover a loss that has grown since the first check. */
+    private RebuildEvidence requireGates(RebuildParameters parameters, Optional<PreStopState> preStopState)
             throws OperationAbortedException, InterruptedException {
-        RebuildEvidence evidence = collectEvidence(rebuildParameters, preStopState);
-        List<GateView> failedGates = Gate.failed(checkGates(evidence));
-        if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.refused(failedGates);
+        RebuildEvidence evidence = collectEvidence(Optional.ofNullable(parameters.backup()), preStopState);
+        refuseIfGateFails(evidence);
+        if (evidence.context().lostEntries() > parameters.lostEntries()) {
+            throw OperationAbortedException.refused(
+                    "More writes would be lost than when the loss was accepted.",
+                    List.of(RebuildGates.checkLoss(
+                            evidence.context(), run.node().memberName(), run.request().withAcceptLoss(null))));
         }
         return evidence;
     }
 
-    private RebuildEvidence collectEvidence(RebuildParameters rebuildParameters, Optional<PreStopState> preStopState)
+    private void refuseIfGateFails(RebuildEvidence evidence) throws OperationAbortedException {
+        List<GateView> failedGates = Gate.failed(checkGates(evidence));
+        if (!failedGates.isEmpty()) {
+            throw OperationAbortedException.refused(failedGates);
+        }
+    }
+
+    private RebuildEvidence collectEvidence(Optional<String> source, Optional<PreStopState> preStopState)
             throws InterruptedException {
         CompletableFuture<RebuildEvidence> evidence = new CompletableFuture<>();
         run.callWithHeartbeat(
                 "check",
                 () -> evidence.complete(
-                        check.collect(rebuildParameters, preStopState, Optional.ofNullable(corruption))));
+                        check.collect(source, preStopState, Optional.ofNullable(corruption))));
         return evidence.join();
     }
 
@@ -271,6 +278,9 @@ final class RebuildOperation extends Operation {
                 new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), GateCheck.overrides(run.request())));
         gates.add(PreflightGate.checkReplacement(
                 localEtcd.runPreflight(), OperationKind.REBUILD, GateCheck.overrides(run.request())));
+        if (Gate.failed(gates).isEmpty()) {
+            gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request()));
+        }
         return gates;
     }
 
@@ -334,8 +344,7 @@ final class RebuildOperation extends Operation {
         run.timerRenewal().disarm();
         restoredData.deleteStaged();
         return run.fail(Notice.of("Rebuild failed.")
-                .withDetail("The data of the new cluster was deleted or replaced before the member became healthy.")
-                .withNext(NextStep.diagnose()));
+                .withDetail("The data of the new cluster was deleted or replaced before the member became healthy."));
     }
 
     /** Builds the final result. The manifest is absent if the agent was restarted during the cleanup. */
@@ -350,22 +359,20 @@ final class RebuildOperation extends Operation {
                 .forEach(path -> details.add("The old data was preserved: " + path));
 
         if (conflictingClusters.isEmpty()) {
-            return OperationResult.of(
-                    OperationState.SUCCEEDED,
-                    Notice.of(summary + ".")
-                            .withDetails(details)
-                            .withDetail("Keep the lost hosts powered off, or disable etcd on them,"
-                                    + " so that the old cluster cannot regain its quorum.")
-                            .withNext(NextStep.run(OtherClusterDetector.JOIN_COMMAND)
-                                    .on(NextStep.Scope.OTHER_HOSTS)));
+            Notice notice = Notice.of(summary + ".").withDetails(details);
+            if (manifest.isEmpty() || !manifest.get().parameters().soleMember()) {
+                notice = notice.withDetail("Keep the lost hosts powered off, or disable etcd on them,"
+                                + " so that the old cluster cannot regain its quorum.")
+                        .withNext(JOINSTEP);
+            }
+            return OperationResult.of(OperationState.SUCCEEDED, notice);
         }
         return OperationResult.of(
                 OperationState.FAILED,
                 Notice.of(summary + ", but another cluster is running.")
                         .withDetail("Clients may also write to " + OtherClusterDetector.describe(conflictingClusters)
                                 + ". Decide which cluster to keep.")
-                        .withDetails(details)
-                        .withNext("To see how to discard one of them", "etcd-agentctl health"));
+                        .withDetails(details));
     }
 
     private static String describeRevision(RebuildManifest manifest) {
@@ -380,14 +387,12 @@ final class RebuildOperation extends Operation {
      * alarm, the only effect is that joining nodes cannot determine whether their data is newer.
      */
     private void writeRebuildRecord(RebuildManifest manifest) {
-        boolean lossAccepted = manifest.parameters().backup() != null
-                || GateId.findAll(run.checkpoint().overrides()).stream()
-                        .anyMatch(RebuildGates.WRITE_LOSS_GATES::contains);
+        // Agents of earlier versions ask before they discard newer data only if the record says "lossless".
         RebuildRecord record = new RebuildRecord(
                 run.node().cluster().hex(),
                 manifest.sourceRevision(),
                 manifest.sourceIndex(),
-                lossAccepted ? null : true);
+                true);
         try {
             localEtcd
                     .connection()
@@ -445,10 +450,10 @@ final class RebuildOperation extends Operation {
         OperationEvents events = run.events();
         enterDryRun();
         checkBackup();
-        RebuildEvidence evidence = collectEvidence(parameters, Optional.empty());
+        RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
         evidence.context().peers().forEach(peer -> events.reportProgress(peer.describe()));
         List<GateView> gates = checkGates(evidence);
-        if (Gate.failed(gates).isEmpty()) {
+        if (Gate.failed(gates).isEmpty() || !GateView.missingConsent(gates).isEmpty()) {
             events.enterPhase(Phase.STOP, "would stop etcd and restore the data; " + describeLoss(evidence));
             try {
                 events.reportProgress(

@@ -117,9 +117,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
             return Optional.of(new PendingWork.MemberUnhealthy(
                     Notice.of("Rebuild " + checkpoint.operationId() + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
-                            .withNext(NextStep.diagnose())
-                            .withNext(new NextStep("To rebuild from other data", "etcd-agentctl rebuild --backup FILE")
-                                    .onlyIf(NextStep.Condition.LOSS_ACCEPTED))));
+                            .withNext(NextStep.diagnose())));
         }
     }
 }

@@ -1,13 +1,14 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.assessment.RebuildSource;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
@@ -110,11 +111,14 @@ public final class RestoredData {
 
     // ---- the source ----
 
-    /** Returns the initial cluster token, or empty if it is etcd's default. */
-    Optional<String> clusterToken() {
-        return member.flatMap(local -> local.settings().get("initial-cluster-token"))
-                .map(SourcedValue::value)
-                .filter(token -> !token.isEmpty() && !token.equals("etcd-cluster"));
+    /** Returns the name of a member according to etcd's settings, or else the host of its peer URL. */
+    String configuredName(URI peerUrl) {
+        return member.flatMap(local -> local.settings().get("initial-cluster")).stream()
+                .flatMap(setting -> Stream.of(setting.value().split(",")))
+                .filter(entry -> entry.endsWith("=" + peerUrl))
+                .map(entry -> entry.substring(0, entry.indexOf('=')))
+                .findFirst()
+                .orElse(UrlHost.of(peerUrl));
     }
 
     /** Returns the peer URLs of the other members according to etcd's settings. */
@@ -185,23 +189,37 @@ public final class RestoredData {
                     info.revision(),
                     index,
                     members.stream().map(StoredMember::id).collect(Collectors.toSet()),
-                    findBlocker(info),
-                    Optional.empty());
+                    findBlocker(info));
         } catch (IOException | CorruptionException e) {
             return DataSource.unreadable(
                     "Cannot use the source data: " + FileErrors.describe(e) + "."
                             + (backup.isPresent() && e instanceof FileSystemException
                                     ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
-                                    : ""),
-                    findLatestBackup());
+                                    : ""));
         }
     }
 
-    private Optional<String> findLatestBackup() {
+    /**
+     * Returns the source on this host that loses least: the member's database file, unless the latest backup is newer or
+     * the file is corrupt. Reads the whole file if that decides between the two.
+     */
+    public Optional<RebuildSource> bestSource() {
+        DataSource database = source(Optional.empty());
+        Optional<RebuildSource> backup = findLatestBackup();
+        boolean preferBackup = backup.isPresent()
+                && (backup.get().revision() > database.revision()
+                        || findCorruption(Optional.empty()).isPresent());
+        return preferBackup || !database.isReadable()
+                ? backup
+                : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
+    }
+
+    private Optional<RebuildSource> findLatestBackup() {
         try {
             return BackupFiles.list(backupDirectory).stream()
-                    .filter(backup -> !backup.corrupt())
-                    .map(BackupFiles.Backup::name)
+                    .filter(backup -> !backup.corrupt()
+                            && source(Optional.of(backup.name())).isReadable())
+                    .map(backup -> new RebuildSource(Optional.of(backup.file()), backup.revision()))
                     .findFirst();
         } catch (IOException e) {
             log.debug("Cannot list the backups: {}", e.toString());

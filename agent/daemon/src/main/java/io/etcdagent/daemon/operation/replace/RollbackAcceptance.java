@@ -5,25 +5,28 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.Acceptance;
 import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.gates.LossGate;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AcceptedRollback;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import java.net.URI;
 import java.time.Duration;
@@ -32,13 +35,16 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Accepts a manual snapshot restore on behalf of all agents. This resets only their recorded history, so other running
  * clusters are still detected and reported.
+ *
+ * <p>A voter that is not serving may still have the discarded log, with which it could win an election and drop every
+ * write since the restore. It is therefore removed, so that etcd rejects it even after a reboot.
  */
 public record RollbackAcceptance(
         LocalEtcd localEtcd,
@@ -50,7 +56,11 @@ public record RollbackAcceptance(
         RolloutAborter rollouts) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
-    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration RETRY_DELAY = Duration.ofMillis(250);
+
+    /** etcd refuses to remove a connected voter until the others have been connected for 5 s (mayRemoveMember). */
+    private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(7);
+
     private static final String DATA_MISMATCH_REMEDY =
             "Restore all members from the same snapshot, or stop etcd on the minority and try again.";
 
@@ -65,29 +75,41 @@ public record RollbackAcceptance(
         Optional<String> abortActive(String requestedBy, String reason) throws RequestRefusedException;
     }
 
-    /** Verifies the restored cluster, then records and applies the acceptance. Idempotent. */
-    public AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException {
+    /**
+     * Verifies the restored cluster, removes its absent voters, and only then records and applies the acceptance. After
+     * an interruption, the rollback is therefore still reported, and another call does what remains.
+     */
+    public AcceptedRollback accept(String requestedBy, String reason, @Nullable List<String> acceptLoss)
+            throws RequestRefusedException {
         otherClusters.scan();
         // Observe twice: after a restart of etcd, the first observation only identifies the cluster at each address.
         observer.observeCluster();
         ClusterView cluster = observer.observeCluster();
-        MemberList restoredCluster = selectRestoredCluster(
-                cluster, force, localEtcd.unit().manualCommands().unit());
+        MemberList restoredCluster = selectRestoredCluster(cluster);
         MemberList currentCluster = cluster.members().orElseThrow();
         boolean isOtherCluster = !restoredCluster.equals(currentCluster);
+        ClusterView restored = isOtherCluster ? otherClusters.preview(restoredCluster) : cluster;
+        Map<Member, EtcdConnection> voterConnections = connectToServingVoters(restored);
+        EtcdConnection etcd = voterConnections.values().iterator().next();
         try {
-            Map<Member, EtcdConnection> voterConnections = connectToServingVoters(restoredCluster, cluster);
-            if (voterConnections.size() < restoredCluster.quorum()) {
-                throw notReady("Only " + voterConnections.size() + " of "
-                        + restoredCluster.voters().size() + " voters are serving reads.");
-            }
-            EtcdConnection etcd = voterConnections.values().iterator().next();
-            requireSameRevision(voterConnections, cluster);
+            requireSameRevision(voterConnections);
             long revision = etcd.revision(TIMEOUT);
-            requireSameData(voterConnections, revision, force);
+            boolean compared = compareData(voterConnections, revision);
+            String localName = localEtcd
+                    .configuredMember()
+                    .map(ConfiguredMember::name)
+                    .orElse(restored.servingVoters().get(0).name());
+            GateView consent = checkLoss(cluster, restored, compared, localName, acceptLoss);
+            if (!consent.passed()) {
+                throw new RequestRefusedException(
+                        "The rollback is accepted only if you accept the loss. Nothing was changed.", List.of(consent));
+            }
             // The agents already ignore a rollout from another cluster.
             Optional<String> abortedRolloutId =
                     isOtherCluster ? Optional.empty() : rollouts.abortActive(requestedBy, reason);
+            for (Member voter : absentVoters(restored)) {
+                remove(voter, etcd);
+            }
             Acceptance acceptance = new Acceptance(
                     nextGeneration(etcd),
                     restoredCluster.clusterId().hex(),
@@ -99,41 +121,85 @@ public record RollbackAcceptance(
                     reason);
             etcd.commit(Transaction.begin().put(detector.acceptanceKey(), VersionedJson.write(acceptance)), TIMEOUT);
             if (isOtherCluster) {
-                otherClusters.switchTo(restoredCluster);
+                otherClusters.switchTo(etcd.members(TIMEOUT));
             }
             detector.apply(acceptance);
-            if (isOtherCluster && cluster.liveFork().isPresent()) {
-                // The rollouts of a fork are accessible only after the switch.
-                abortedRolloutId = rollouts.abortActive(requestedBy, reason);
-            }
-            return AcceptedRollback.of(
-                    acceptance.clusterId(),
-                    revision,
-                    restoredCluster.voters().stream()
-                            .filter(member -> !voterConnections.containsKey(member))
-                            .map(Member::name)
-                            .toList(),
-                    abortedRolloutId.orElse(null));
+            List<String> removed =
+                    absentVoters(restored).stream().map(Member::hostName).toList();
+            return AcceptedRollback.of(acceptance.clusterId(), revision, removed, abortedRolloutId.orElse(null));
         } catch (EtcdException e) {
             throw notReady(e.getMessage());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw notReady("The agent is shutting down.");
         }
     }
 
+    private void remove(Member voter, EtcdConnection etcd) throws EtcdException, InterruptedException {
+        Deadline deadline = time.after(REMOVAL_TIMEOUT);
+        while (etcd.members(TIMEOUT).find(voter.id()).isPresent()) {
+            try {
+                etcd.removeMember(voter.id(), TIMEOUT);
+                return;
+            } catch (EtcdException e) {
+                if (deadline.isExpired()) {
+                    throw e;
+                }
+                time.sleep(RETRY_DELAY);
+            }
+        }
+    }
+
+    /**
+     * Passes if the operator has named the voters to remove, and those whose state cannot be verified. If there are
+     * none, the local member must be named, because the writes since the snapshot are given up in any case.
+     *
+     * @param compared whether the serving voters were shown to have the same data
+     */
+    static GateView checkLoss(
+            ClusterView cluster,
+            ClusterView restored,
+            boolean compared,
+            String localName,
+            @Nullable List<String> acceptLoss) {
+        List<Member> members = new ArrayList<>(absentVoters(restored));
+        String evidence = "Any writes that the restored data lacks will be lost.";
+        if (!members.isEmpty()) {
+            evidence += " These voters are not serving and may have the only copy. They will be removed from the"
+                    + " cluster: " + names(members) + ".";
+        }
+        List<Member> previous = previousVoters(cluster, liveness -> liveness != Liveness.DEAD);
+        if (cluster.replacementCluster().isPresent()
+                && previous.size() >= cluster.members().orElseThrow().quorum()) {
+            members.addAll(previous);
+            evidence += " The previous cluster may still accept writes on " + names(previous) + ".";
+        }
+        if (!compared) {
+            members.addAll(restored.servingVoters());
+            evidence += " The members' data cannot be compared, because their compact revisions differ. Try again,"
+                    + " unless you know that they were restored from the same snapshot.";
+        }
+        List<String> names = members.stream().map(Member::hostName).toList();
+        return LossGate.check(names.isEmpty() ? List.of(localName) : names, evidence, acceptLoss);
+    }
+
+    private static List<Member> absentVoters(ClusterView restored) {
+        return restored.members().orElseThrow().voters().stream()
+                .filter(voter -> !restored.isServing(voter))
+                .toList();
+    }
+
     /** Returns the cluster to accept. It must be the only running cluster and consistent with the local etcd. */
-    static MemberList selectRestoredCluster(ClusterView cluster, boolean force, String unit)
-            throws RequestRefusedException {
-        // The marks of this agent also apply to a fork, so the host cannot join it until the loss is accepted.
-        Optional<OtherCluster> replacement = cluster.replacementCluster().or(cluster::liveFork);
-        Optional<OtherClusterDetector.Conflict> conflict = OtherClusterDetector.findConflict(cluster, unit);
-        if (replacement.isEmpty() && conflict.isPresent()) {
-            throw new RequestRefusedException(
-                    RequestRefusedException.Reason.CONFLICT,
-                    Notice.of(conflict.get().cause()).withNext(conflict.get().nextSteps()));
+    static MemberList selectRestoredCluster(ClusterView cluster) throws RequestRefusedException {
+        Optional<OtherCluster> replacement = cluster.replacementCluster();
+        if (replacement.isEmpty() && !cluster.otherClusters().isEmpty()) {
+            throw refused("Cannot accept the rollback while another cluster is live: "
+                    + cluster.otherClusters().get(0).describe() + ".");
         }
         if (replacement.isEmpty()) {
             if (cluster.clusterMismatch().isPresent()
                     || cluster.isListStale()
-                    || cluster.servingVoters().isEmpty()) {
+                    || cluster.quorum() != Quorum.SERVING) {
                 throw notReady("The restored cluster has no quorum.");
             }
             // An acceptance would also clear findings that this agent cannot parse or show to the operator.
@@ -145,13 +211,10 @@ public record RollbackAcceptance(
             }
             return cluster.members().orElseThrow();
         }
-        int quorum = cluster.members().orElseThrow().quorum();
         List<Member> aliveVoters = previousVoters(cluster, liveness -> liveness == Liveness.ALIVE);
-        List<Member> possiblyAliveVoters = previousVoters(cluster, liveness -> liveness != Liveness.DEAD);
-        if (aliveVoters.size() >= quorum || (possiblyAliveVoters.size() >= quorum && !force)) {
-            throw refused("The previous cluster may still have a quorum on " + names(possiblyAliveVoters)
-                    + ". Stop etcd there and try again."
-                    + (aliveVoters.size() >= quorum ? "" : " If those hosts are permanently lost, add --force."));
+        if (aliveVoters.size() >= cluster.members().orElseThrow().quorum()) {
+            throw refused("The previous cluster may still have a quorum on " + names(aliveVoters)
+                    + ". Stop etcd there and try again.");
         }
         return replacement.get().members();
     }
@@ -168,75 +231,48 @@ public record RollbackAcceptance(
                 .toList();
     }
 
-    private Map<Member, EtcdConnection> connectToServingVoters(MemberList restoredCluster, ClusterView cluster) {
+    /** Refuses unless the acceptance can be written, so that no voter is removed in vain. */
+    private Map<Member, EtcdConnection> connectToServingVoters(ClusterView restored) throws RequestRefusedException {
+        if (restored.servingVoters().size() < restored.members().orElseThrow().quorum()) {
+            throw refused("Too many voters are down or have different data: " + names(absentVoters(restored)) + ". "
+                    + DATA_MISMATCH_REMEDY);
+        }
+        if (restored.alarms().stream().anyMatch(Alarm::blocksWrites)) {
+            throw refused("Cannot record the acceptance while an alarm blocks writes.");
+        }
         Map<Member, EtcdConnection> voterConnections = new LinkedHashMap<>();
-        MemberId localId = cluster.clusterMismatch()
-                .map(ClusterView.ClusterMismatch::member)
-                .or(cluster::localId)
-                .orElse(null);
-        for (Member member : restoredCluster.voters()) {
-            List<URI> urls = new ArrayList<>();
-            if (member.id().equals(localId)) {
-                urls.add(localEtcd.endpoint());
-            }
-            urls.addAll(member.clientUrls());
-            urls.stream()
-                    .map(connections::get)
-                    .filter(connection -> isServing(connection, member, restoredCluster))
-                    .findFirst()
-                    .ifPresent(connection -> voterConnections.put(member, connection));
+        for (Member voter : restored.servingVoters()) {
+            Optional<URI> endpoint = restored.observation(voter.id()).flatMap(MemberObservation::endpoint);
+            voterConnections.put(voter, connections.get(endpoint.orElseThrow()));
         }
         return voterConnections;
-    }
-
-    private static boolean isServing(EtcdConnection connection, Member member, MemberList restoredCluster) {
-        try {
-            MemberStatus status = connection.status(PROBE_TIMEOUT);
-            connection.linearizableRead(PROBE_TIMEOUT);
-            return status.memberId().equals(member.id()) && status.clusterId().equals(restoredCluster.clusterId());
-        } catch (EtcdException e) {
-            return false;
-        }
     }
 
     /**
      * Checks that linearizable reads return monotonic revisions across all members, as they must in a single history.
      */
-    private void requireSameRevision(Map<Member, EtcdConnection> voterConnections, ClusterView cluster)
+    private static void requireSameRevision(Map<Member, EtcdConnection> voterConnections)
             throws EtcdException, RequestRefusedException {
         long maxRevision = 0;
         for (int round = 0; round < 2; round++) {
             for (Map.Entry<Member, EtcdConnection> entry : voterConnections.entrySet()) {
                 long revision = entry.getValue().revision(TIMEOUT);
                 if (revision < maxRevision) {
-                    Notice notice = Notice.of(
+                    throw refused(
                             "The members have different data: " + entry.getKey().name() + " is at revision " + revision
                                     + ", another at " + maxRevision + ". " + DATA_MISMATCH_REMEDY);
-                    throw new RequestRefusedException(
-                            RequestRefusedException.Reason.CONFLICT,
-                            notice.withNext(stopDivergedSteps(voterConnections.keySet(), cluster)));
-                }
+                    }
                 maxRevision = revision;
             }
         }
     }
 
-    /** A voter that answers reads but does not count as serving has diverged from the leader. */
-    private List<NextStep> stopDivergedSteps(Set<Member> answering, ClusterView cluster) {
-        boolean hasQuorum = cluster.servingVoters().size()
-                >= cluster.members().orElseThrow().quorum();
-        return answering.stream()
-                .filter(voter -> hasQuorum && !cluster.isServing(voter))
-                .map(voter -> new NextStep(
-                                "To stop the minority",
-                                localEtcd.unit().manualCommands().stop())
-                        .on(voter.hostName())
-                        .onlyIf(NextStep.Condition.LOSS_ACCEPTED))
-                .toList();
-    }
-
-    /** Compares the hashes, because Raft does not detect members that were restored from different snapshots. */
-    private static void requireSameData(Map<Member, EtcdConnection> voterConnections, long revision, boolean force)
+    /**
+     * Refuses if the hashes differ, because Raft does not detect members that were restored from different snapshots.
+     *
+     * @return false if the hashes are not comparable
+     */
+    private static boolean compareData(Map<Member, EtcdConnection> voterConnections, long revision)
             throws EtcdException, RequestRefusedException {
         Map<KvHash, List<Member>> byHash = new LinkedHashMap<>();
         for (Map.Entry<Member, EtcdConnection> entry : voterConnections.entrySet()) {
@@ -254,10 +290,7 @@ public record RollbackAcceptance(
             throw refused("The members have different data at revision " + revision + ": " + groups + ". "
                     + DATA_MISMATCH_REMEDY);
         }
-        if (byHash.size() > 1 && !force) {
-            throw refused("Cannot compare the data, because the members have different compact revisions: " + groups
-                    + ". Try again, or add --force if they were restored from the same snapshot.");
-        }
+        return byHash.size() == 1;
     }
 
     /**
@@ -273,7 +306,7 @@ public record RollbackAcceptance(
     }
 
     private static String names(List<Member> members) {
-        return members.stream().map(Member::name).collect(Collectors.joining(", "));
+        return members.stream().map(Member::hostName).collect(Collectors.joining(", "));
     }
 
     private static RequestRefusedException refused(String reason) {
