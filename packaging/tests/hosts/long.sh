@@ -439,19 +439,17 @@ record_writes() {
 
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; }
 
-# rebuild OPTION…: runs the rebuild and the commands that it prints. The hosts crashed under load, so the rebuild may
-# require an override for lost writes.
+# rebuild OPTION…: runs the rebuild and the command that it prints. The hosts crashed under load, so any of them may have
+# writes that are lost.
 rebuild() {
-    local name retry join
-    if ! output=$(ctl host1 rebuild --confirm test --settle 0 "$@" 2>&1); then
-        retry=$(sed -n 's/^.*[Tt]o proceed anyway: //p' <<<"$output")
-        [ -n "$retry" ] || fail "the refusal does not suggest a command: $output" || return 1
-        exits_with 0 on_host host1 sh -c "$retry" </dev/null || return 1
-    fi
+    local name result
+    exits_with 0 ctl host1 rebuild --accept-loss "$(IFS=,; echo "${cluster_hosts[*]}")" --settle 0 "$@" || return 1
+    result=$output
     reported_revision=$(sed -n 's/.* restoring .* (revision \([0-9]*\), applied index .*/\1/p' <<<"$output")
-    join=$(sed -n 's/.*on each of the other hosts, run: //p' <<<"$output")
-    [ "$join" = 'etcd-agentctl recover --yes' ] || fail "the rebuild did not print a plain recover command: $output" || return 1
-    for name in "${cluster_hosts[@]:1}"; do exits_with 0 on_host "$name" sh -c "$join" </dev/null || return 1; done
+    for name in "${cluster_hosts[@]:1}"; do
+        output=$result
+        consent=$name run_printed_step "$name" "etcd-agentctl join $(client_url host1)" || return 1
+    done
 }
 
 # Checks that exactly the acknowledged writes up to the reported revision are present.

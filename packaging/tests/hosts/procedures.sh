@@ -229,13 +229,10 @@ successful_end_state() {
 
 # Runs the first command that 'health' suggests, as printed, and on the host that it names. Only its effect counts.
 follow_health_advice() {
-    local name advice
+    local name
     for name in "${cluster_hosts[@]}"; do output=$(ctl "$name" health 2>&1) || break; done
     log "$output"
-    advice=$(sed -n '/^Next:/ { /^Next:$/n; s/^Next://; p; q }' <<<"$output")
-    [ -n "$advice" ] || return 0
-    [[ ! ${advice%%: *} =~ [Oo]n\ (host[0-9]) ]] || name=${BASH_REMATCH[1]}
-    on_host "$name" sh -c "${advice#*: }" >&2
+    [ -z "$(printed_steps)" ] || consent=$name run_printed_step "$name"
 }
 
 print_guard_logs() {

@@ -20,7 +20,7 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
-                   procedures, large_database, packages, ansible or runbook; needs the Debian layout
+                   procedures, advice, large_database, packages, ansible or runbook; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
@@ -50,6 +50,7 @@ all_scenarios() {
     scenarios_in power_cuts.sh
     scenarios_in security.sh
     scenarios_in large_database.sh
+    scenarios_in advice.sh
     scenarios_in guard.sh
     scenarios_in membership.sh
     scenarios_needing_tools
@@ -67,7 +68,7 @@ selected_scenarios() {
         scenarios_in "$suite.sh"
     elif [ "$1" = kubespray ]; then
         all_scenarios | grep -Fx -e install -e least_privilege -e rolling_restart_under_load \
-            -e recover_rolled_back_member -e rebuild_from_last_disk
+            -e recover_rolled_back_member -e rebuild_from_last_disk -e advice_rollback_with_restarts_outside_unit
     elif [ "$all" = yes ]; then
         scenarios_in scenarios.sh | head -n -1
         # This scenario upgrades from 3.4.
@@ -158,7 +159,7 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|packages|ansible|runbook) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|packages|ansible|runbook) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")

@@ -278,15 +278,16 @@ paths:
       description: |
         Clears the reports of lost writes and rolled-back members on all nodes and aborts any active rollout. If the
         restored cluster has a new ID, the agents on its nodes adopt that ID. Refused if there is no quorum, if two
-        clusters are live, if the previous cluster could still have a quorum, or if the members' data differs. Takes no
-        query parameters.
+        clusters are live, if the previous cluster could still have a quorum, or if the members' data differs. Voters that
+        are not serving are removed first. Without the consent in `acceptLoss`, the refusal has the gate loss-accepted.
+        Takes no query parameters.
       requestBody:
         required: true
         content:
           application/json:
             schema: { $ref: "#/components/schemas/AcceptRollbackRequest" }
             examples:
-              restored: { value: { reason: "restored last night's snapshot" } }
+              restored: { value: { acceptLoss: [etcd-1], reason: "restored last night's snapshot" } }
       responses:
         "200":
           description: Accepted. The other agents apply the change within seconds.
@@ -344,7 +345,7 @@ paths:
               rebootLock: { value: { kind: reboot-lock, reason: unattended upgrades } }
               defragment: { value: { kind: defragment } }
               recover: { value: { kind: recover, reason: disk restored from an image } }
-              rebuild: { value: { kind: rebuild, cluster: cdf818194e3a8c32, backup: etcd-20261123T030000Z-r41.db } }
+              rebuild: { value: { kind: rebuild, acceptLoss: [etcd-1, etcd-2, etcd-3], backup: etcd-20261123T030000Z-r41.db } }
               leave: { value: { kind: leave, reason: host retired } }
               remove: { value: { kind: remove, member: etcd-3, reason: VM deleted, overrides: [host-lost] } }
               updatePeerUrl: { value: { kind: update-peer-url } }
@@ -1265,6 +1266,10 @@ components:
         overridden: { type: boolean, description: Whether the gate failed but was overridden. }
         retryWith: { $ref: "#/components/schemas/RetryOption", description: "Absent if no option bypasses the gate, or if bypassing it is not advisable." }
         causedBy: { type: string, description: "The name of the gate whose failure explains this one. If that gate failed too, a client can omit this one." }
+        loss:
+          type: array
+          description: For loss-accepted, the members whose data is given up. Have an operator confirm them before you send them as `acceptLoss`.
+          items: { type: string }
 
     GateId:
       description: The gate names of this version. Later versions may add more, so `GateView.name` is not restricted to these values.
@@ -1274,9 +1279,9 @@ components:
          no-learner-joining, one-leader, caught-up, stable-quorum,
          no-other-disruption, lock-available, same-member, peer-tls, disk-space, no-snapshot,
          preflight, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
-         settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable,
-         not-a-member, no-client-data, can-add-learner, unique-member, peer-connectivity, no-quorum, members-lost,
-         data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
+         settled, member-identified, member-dead, etcd-binary, data-directory,
+         not-a-member, can-add-learner, unique-member, peer-connectivity, no-quorum,
+         data-source, intact-data, loss-accepted, host-lost, remaining-quorum, peer-url,
          peer-listener, nospace-active, no-other-alarm,
          all-members-healthy, lock-free, all-agents-running, hook-runnable, cluster-key,
          no-other-rollout, upgrade-path, all-hosts-checked, settings-supported, no-v2-data, stored-members]
@@ -1287,7 +1292,7 @@ components:
       required: [option]
       properties:
         option: { type: string, description: "For example, --override." }
-        value: { type: string, description: Absent for a flag. }
+        value: { type: string, description: "Absent for a flag. For --accept-loss, only a placeholder." }
 
     DiagnosisReport:
       type: object
@@ -1480,7 +1485,12 @@ components:
           description: The soft gates to override. Requires a reason.
           items: { type: string, examples: [no-alarm] }
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
-        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The value reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default. For join, the targetCluster of a dry run: the join is refused if the endpoint belongs to another cluster." }
+        cluster: { type: string, maxLength: 500, description: "For join, the expected cluster ID in hexadecimal, as reported by a dry run." }
+        acceptLoss:
+          type: array
+          maxItems: 64
+          description: For recover, join and rebuild, the names of the members whose data is given up. Must include each name in `GateView.loss`.
+          items: { type: string, maxLength: 500 }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
@@ -1591,11 +1601,14 @@ components:
 
     AcceptRollbackRequest:
       type: object
-      required: [reason]
       additionalProperties: false
       properties:
         reason: { type: string, maxLength: 500, description: A one-line reason for the audit log. }
-        force: { type: boolean, default: false, description: "Confirm that unreachable members of the previous cluster are down, and that members whose hashes cannot be compared have the same data." }
+        acceptLoss:
+          type: array
+          maxItems: 64
+          description: The names of the members whose data is given up. Must include each name in `GateView.loss`.
+          items: { type: string, maxLength: 500 }
 
     AcceptedRollback:
       type: object
@@ -1605,7 +1618,7 @@ components:
         revision: { type: integer, format: int64, description: "The revision at which the members' data was compared." }
         excluded:
           type: array
-          description: The names of the members that did not respond. Their data is not accepted.
+          description: The names of the voters that were not serving and were removed from the cluster.
           items: { type: string }
         abortedRollout: { type: string, description: The ID of the rollout that was running or paused. }
         next:

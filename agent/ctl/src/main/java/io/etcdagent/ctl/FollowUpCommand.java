@@ -38,7 +38,7 @@ final class FollowUpCommand {
     }
 
     /** Copies a parsed command line. */
-    static FollowUpCommand of(ParseResult parseResult) {
+    private static FollowUpCommand of(ParseResult parseResult) {
         String parameters = leafCommand(parseResult).positionalParameters().stream()
                 .flatMap(parameter -> parameter.originalStringValues().stream())
                 .map(value -> " " + ShellWords.quote(value))
@@ -117,12 +117,12 @@ final class FollowUpCommand {
         return this;
     }
 
-    FollowUpCommand removeOption(String option) {
+    private FollowUpCommand removeOption(String option) {
         arguments.removeIf(argument -> argument.option().equals(option));
         return this;
     }
 
-    boolean hasOption(String option) {
+    private boolean hasOption(String option) {
         return arguments.stream().anyMatch(argument -> argument.option().equals(option));
     }
 

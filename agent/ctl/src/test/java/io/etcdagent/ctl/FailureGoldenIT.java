@@ -125,17 +125,17 @@ final class FailureGoldenIT {
                     "roles",
                     "get /app/config");
             cluster.run(survivor, "get /app/config --consistency=s");
-            cluster.run(survivor, "accept-rollback --reason test");
+            cluster.run(survivor, "accept-rollback");
             cluster.run(survivor, "restart");
             cluster.run(cluster.node(3), "recover -y");
-            cluster.run(survivor, "rebuild --confirm staging");
+            cluster.run(survivor, "rebuild --accept-loss etcd-2");
             cluster.verify();
 
             // Older versions of etcd cannot bump the revision.
             cluster.beginTranscriptImmediately(EtcdBinaries.minorVersion() < 5 ? "rebuild-without-bump" : "rebuild");
             cluster.comment("The hosts of etcd-2 and etcd-3 are permanently lost.");
             cluster.run(survivor, "rebuild --dry-run");
-            cluster.run(survivor, "rebuild --override members-lost --reason 'data center lost' --settle 0s", "prod");
+            cluster.run(survivor, "rebuild --settle 0s", "etcd-2, etcd-3");
             cluster.verify();
         }
     }

@@ -49,13 +49,12 @@ class FollowUpCommandTest extends CtlFixture {
         OperationRequest request = runFollowUp(
                 operationResponse(
                         OperationState.REFUSED,
-                        failedGate("latest-data", RetryOption.override(GateId.LATEST_DATA)),
-                        failedGate("confirmed", new RetryOption("--confirm", "1f"))),
+                        failedGate("no-alarm", RetryOption.override(GateId.NO_ALARM)),
+                        ResponseFixtures.LOSS),
                 "--timeout=20s",
                 "rebuild",
-                "--backup",
-                "/srv/it's a $(backup).db",
-                "--confirm=wrong",
+                "--backup=--it's a $(backup).db",
+                "--accept-loss=etcd-2",
                 "--override=intact-data",
                 "--reason=--dry-run; \"lost\"",
                 "--settle",
@@ -63,10 +62,10 @@ class FollowUpCommandTest extends CtlFixture {
 
         assertEquals(
                 OperationRequest.of(OperationKind.REBUILD)
-                        .withBackup("/srv/it's a $(backup).db")
-                        .withCluster("1f")
-                        .withOverrides(List.of("intact-data", "latest-data"))
-                        .withReason("--dry-run; \"lost\"")
+                        .withBackup("--it's a $(backup).db")
+                        .withAcceptLoss(List.of("MEMBERS"))
+                        .withOverrides(List.of("intact-data", "no-alarm"))
+                        .withReason("TEXT")
                         .withSettleSeconds(5.0),
                 request);
     }
@@ -83,27 +82,16 @@ class FollowUpCommandTest extends CtlFixture {
                         .withHook("upgrade")
                         .withAllowOutage(true)
                         .withOverrides(List.of("caught-up"))
-                        .withReason("confirmed by the operator"),
+                        .withReason("TEXT"),
                 runFollowUp(refusal, "restart", "--hook", "upgrade"));
     }
 
     @Test
-    void rebuild_successfulDryRun_printsRealCommand() throws Exception {
-        GateView confirmedGate = new GateView(
-                GateId.CONFIRMED.wireName(),
-                true,
-                true,
-                "",
-                null,
-                List.of(),
-                false,
-                new RetryOption("--confirm", "1f"),
-                null, null);
-
+    void rebuild_dryRun_printsRealCommandWithoutNames() throws Exception {
         assertEquals(
-                OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withCluster("1f"),
+                OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withAcceptLoss(List.of("MEMBERS")),
                 runFollowUp(
-                        operationResponse(OperationState.SUCCEEDED, confirmedGate),
+                        operationResponse(OperationState.REFUSED, ResponseFixtures.LOSS),
                         "rebuild",
                         "--dry-run",
                         "--backup",
@@ -115,8 +103,8 @@ class FollowUpCommandTest extends CtlFixture {
         startAgent(operationResponse(
                 OperationState.REFUSED,
                 failedGate("no-quorum", null),
-                failedGate("latest-data", RetryOption.override(GateId.LATEST_DATA))));
+                failedGate("no-alarm", RetryOption.override(GateId.NO_ALARM))));
 
-        assertFalse(ctl("rebuild", "--confirm", "1f").out().contains("--override"));
+        assertFalse(ctl("rebuild").out().contains("--override"));
     }
 }

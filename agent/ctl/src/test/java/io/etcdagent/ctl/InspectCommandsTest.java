@@ -245,10 +245,10 @@ final class InspectCommandsTest extends CtlFixture {
     void acceptRollback_excludedMemberAndAbortedRollout_areReported() throws IOException {
         startAgent(json(AcceptedRollback.of("cdf8", 42, List.of("etcd-3"), "r-1")));
 
-        CtlResult result = ctl("accept-rollback", "--reason", "test", "--force");
+        CtlResult result = ctl("accept-rollback", "--accept-loss", "etcd-3");
 
         assertOutContains("Rollout r-1 was aborted.", result);
-        assertEquals(0, assertOutContains("on etcd-3, run: etcd-agentctl recover --override data-unusable", result));
+        assertEquals(0, assertOutContains("run on etcd-3: etcd-agentctl diagnose", result));
     }
 
     /** etcd-agent-guard relies on the exit status. */

@@ -14,6 +14,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -68,18 +69,18 @@ final class RequestTest extends CtlFixture {
                         "recover --dry-run",
                         OperationRequest.of(OperationKind.RECOVER).withDryRun(true)),
                 arguments(
-                        "recover -y --settle 2500ms --override data-unusable --reason test",
+                        "recover --settle 2500ms --accept-loss etcd-1 --reason test",
                         OperationRequest.of(OperationKind.RECOVER)
                                 .withSettleSeconds(2.5)
-                                .withOverrides(List.of("data-unusable"))
+                                .withAcceptLoss(List.of("etcd-1"))
                                 .withReason("test")),
                 arguments(
                         "rebuild --dry-run --backup b.db",
                         rebuild.withDryRun(true).withBackup("b.db")),
                 arguments(
-                        "rebuild --confirm prod --override latest-data --reason test",
-                        rebuild.withCluster("prod")
-                                .withOverrides(List.of("latest-data"))
+                        "rebuild --accept-loss a,b --override intact-data --reason test",
+                        rebuild.withAcceptLoss(List.of("a", "b"))
+                                .withOverrides(List.of("intact-data"))
                                 .withReason("test")),
                 arguments(
                         "alarms clear -y --keep-revisions 1000 --reason test",
@@ -111,8 +112,8 @@ final class RequestTest extends CtlFixture {
                         RolloutRequest.of(RolloutKind.DEFRAGMENT)
                                 .withDryRun(true)
                                 .withReason("test")),
-                arguments("accept-rollback --reason test", new AcceptRollbackRequest("test", false)),
-                arguments("accept-rollback --reason test --force", new AcceptRollbackRequest("test", true)),
+                arguments("accept-rollback --reason test", new AcceptRollbackRequest("test", null)),
+                arguments("accept-rollback --accept-loss a", new AcceptRollbackRequest(null, List.of("a"))),
                 arguments("unlock op-8 --reason test", new UnlockRequest("op-8", "test", false)),
                 arguments("unlock op-8 --force --reason test", new UnlockRequest("op-8", "test", true)),
                 arguments("reboot-lock guard --job restart", new GuardRequest(GuardRequest.Job.RESTART, false)),
@@ -170,9 +171,7 @@ final class RequestTest extends CtlFixture {
         "recover,'yes, but',false",
         "recover,'',false",
         "alarms clear,y,true",
-        "alarms clear,n,false",
-        "rebuild,prod,true",
-        "rebuild,'',false"
+        "alarms clear,n,false"
     })
     void prompt_sendsRealRequestOnlyIfConfirmed(String commandLine, String response, boolean confirmed)
             throws IOException {
@@ -224,19 +223,34 @@ final class RequestTest extends CtlFixture {
                 bodies(agent).get(1));
     }
 
-    @Test
-    void rebuild_sendsTypedClusterName() throws IOException {
-        FakeAgent agent = startAgent(
-                FakeAgent.json(operation(OperationKind.REBUILD, OperationState.SUCCEEDED, Phase.CHECK, "Done.")));
-        input = "prod";
+    @ParameterizedTest
+    @CsvSource({
+        "rebuild,'etcd-3, etcd-2',true",
+        "rebuild,etcd-2,false",
+        "rebuild,'',false",
+        "recover,etcd-2 etcd-3,true",
+        "recover,y,false",
+        "recover --yes,etcd-2 etcd-3,false",
+        "join http://10.0.0.1:2379,'etcd-2,etcd-3',true",
+        "accept-rollback,'etcd-2,etcd-3',true",
+        "accept-rollback,yes,false"
+    })
+    void lossPrompt_sendsConsentOnlyIfAllNamesAreTyped(String commandLine, String response, boolean accepted)
+            throws IOException {
+        FakeAgent.Script refusal = commandLine.equals("accept-rollback")
+                ? FakeAgent.problem(409, Problem.of("urn:x", "Refused", 409, "refused", List.of(ResponseFixtures.LOSS)))
+                : FakeAgent.json(operation(
+                        OperationKind.REBUILD, OperationState.REFUSED, Phase.CHECK, "No.", ResponseFixtures.LOSS));
+        FakeAgent agent = startAgent(refusal);
+        input = response;
 
-        ctl("rebuild", "--backup", "b.db");
+        ctl(CtlRun.split(commandLine));
 
         assertEquals(
-                Messages.toJson(OperationRequest.of(OperationKind.REBUILD)
-                        .withBackup("b.db")
-                        .withCluster("prod")),
-                bodies(agent).get(1));
+                accepted ? List.of(false, true) : List.of(false),
+                bodies(agent).stream()
+                        .map(body -> body.contains("\"acceptLoss\":[\"etcd-2\",\"etcd-3\"]"))
+                        .toList());
     }
 
     @ParameterizedTest

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.daemon.gates.LossGate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
@@ -50,6 +51,8 @@ final class ResponseFixtures {
             List.of(),
             new UnitView("etcd.service", "systemd", "active", "running", "0f3a", STARTED_AT, 4711, "success"),
             false);
+
+    static final GateView LOSS = LossGate.check(List.of("etcd-2", "etcd-3"), "Writes will be lost.", List.of());
 
     private ResponseFixtures() {}
 

@@ -56,7 +56,7 @@ final class SharedClusterGoldenIT {
         cluster.comment("On a healthy cluster, repair commands are refused or change nothing.");
         cluster.run(follower, "start --settle 0s");
         cluster.run(follower, "recover -y");
-        cluster.run(follower, "rebuild --confirm prod");
+        cluster.run(follower, "rebuild --accept-loss etcd-1,etcd-2,etcd-3");
         cluster.run(follower, "alarms clear -y");
         cluster.run(follower, "unlock no-such-operation --reason test");
         cluster.run(follower, "cancel no-such-operation");

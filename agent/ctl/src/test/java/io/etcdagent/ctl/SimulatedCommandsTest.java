@@ -50,15 +50,15 @@ class SimulatedCommandsTest extends CtlFixture {
                 "start",
                 "defragment",
                 "alarms clear --yes",
-                "recover --yes --override data-unusable --reason 'two clusters'",
+                "recover --accept-loss host1",
                 "rebuild --dry-run --backup a.db",
-                "rebuild --override members-lost --override latest-data --confirm prod --reason lost",
+                "rebuild --override intact-data --accept-loss host2,host3 --reason lost",
                 "join http://host1:2379 --replace host3 --yes",
                 "remove 1f --yes --override host-lost --reason lost",
                 "leave --yes",
                 "update-peer-url --yes --allow-outage",
                 "unlock op-1 --force --reason 'host lost'",
-                "accept-rollback --reason 'restore accepted'"
+                "accept-rollback --accept-loss host3"
             })
     void parse_mutatingCommand_matchesRequestOfClient(String arguments) throws IOException {
         FakeAgent agent = startRefusingAgent();
@@ -83,7 +83,6 @@ class SimulatedCommandsTest extends CtlFixture {
     @ValueSource(
             strings = {
                 "recover",
-                "rebuild",
                 "leave",
                 "remove 1f",
                 "join http://host1:2379",

@@ -103,7 +103,8 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "restart --allow-outage --settle 0s --reason 'new certificates'");
             cluster.awaitIdle();
             cluster.run(node, "operations");
-            cluster.run(node, "accept-rollback --reason 'restored a snapshot'");
+            cluster.run(node, "accept-rollback");
+            cluster.run(node, "accept-rollback", "etcd-1");
             cluster.run(node, "snapshot " + cluster.directory().resolve("etcd.db"));
             cluster.run(
                     node,
@@ -148,7 +149,7 @@ final class SingleMemberGoldenIT {
                             .contains("/app/config"));
             cluster.comment("The etcd instance on the new host contains client data.");
             cluster.run(node, join + " --yes");
-            cluster.run(node, join + " --override no-client-data --reason 'test data' --settle 0s", "y");
+            cluster.run(node, join + " --settle 0s", "etcd-2");
             cluster.run(node, join + " --yes");
             cluster.verify(text -> text.replaceAll("run \\S+ to copy", "run /usr/bin/etcd to copy"));
         }

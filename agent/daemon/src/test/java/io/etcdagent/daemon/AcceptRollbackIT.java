@@ -4,12 +4,14 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
@@ -35,7 +37,6 @@ import org.junit.jupiter.api.io.TempDir;
 final class AcceptRollbackIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
-    private static final AcceptRollbackRequest ACCEPT = new AcceptRollbackRequest("restored", false);
 
     @TempDir
     Path directory;
@@ -45,7 +46,7 @@ final class AcceptRollbackIT {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(3).withEmbedded(InProcessAgent::start))) {
             TestAgent first = agents.get(0);
             // The snapshot contains a previous acceptance and a running rollout.
-            first.client().acceptRollback(ACCEPT);
+            accept(first);
             first.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test"));
             Path snapshot = saveSnapshot(first, "during-rollout.db");
             awaitRollout(first, RolloutState.SUCCEEDED);
@@ -58,7 +59,7 @@ final class AcceptRollbackIT {
                     409,
                     assertThrows(
                                     AgentProblemException.class,
-                                    () -> first.client().acceptRollback(ACCEPT))
+                                    () -> accept(first))
                             .problem()
                             .status());
 
@@ -70,6 +71,11 @@ final class AcceptRollbackIT {
             restore(agents, List.of(laterSnapshot, laterSnapshot, laterSnapshot), "-new");
             acceptAndRestart(agents);
         }
+    }
+
+    /** Gives no consent to the removal of another member. */
+    private static AcceptedRollback accept(TestAgent agent) throws AgentException {
+        return agent.client().acceptRollback(new AcceptRollbackRequest(null, List.of(agent.name())));
     }
 
     private static void awaitRollout(TestAgent agent, RolloutState state) {
@@ -97,7 +103,7 @@ final class AcceptRollbackIT {
         Await.until(
                 "all members are accepted",
                 TIMEOUT,
-                () -> agents.get(1).client().acceptRollback(ACCEPT).excluded().isEmpty());
+                () -> accept(agents.get(1)).excluded().isEmpty());
         agents.awaitHealthy();
         assertEquals(
                 OperationState.SUCCEEDED,

@@ -44,7 +44,7 @@ final class AgentClusterMismatchIT {
                     lines -> lines.toString().contains("cluster ID mismatch"));
             assertEquals(List.of(), new Etcdctl(agent.endpoint()).keys("/etcd-agent/"));
 
-            agent.client().acceptRollback(new AcceptRollbackRequest("recreated", false));
+            agent.client().acceptRollback(new AcceptRollbackRequest(null, List.of(agent.name())));
             agents.awaitHealthy();
         }
     }

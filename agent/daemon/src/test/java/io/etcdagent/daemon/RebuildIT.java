@@ -73,16 +73,15 @@ final class RebuildIT {
         loseDisk(second);
         loseDisk(third);
 
-        OperationView wrongNameResult = first.awaitResult(first.submit(rebuildRequest("another cluster")));
-        assertEquals(OperationState.REFUSED, wrongNameResult.state(), wrongNameResult.message());
-        assertRefusedBy(rebuildRequest(clusterName()).withOverrides(List.of()), GateId.MEMBERS_LOST);
-        assertSucceeded(first.awaitResult(submitWithRetry(first, rebuildRequest(clusterName()))));
+        assertRefusedBy(rebuildRequest().withAcceptLoss(null), GateId.LOSS_ACCEPTED);
+        assertRefusedBy(rebuildRequest().withAcceptLoss(List.of(second.name())), GateId.LOSS_ACCEPTED);
+        assertSucceeded(first.awaitResult(submitWithRetry(first, rebuildRequest())));
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());
         second.restoreEtcdBinary();
         assertDryRunKeepsClusterId(second);
 
-        assertSucceeded(second.awaitResult(submitWithRetry(second, recoverRequest(false))));
+        assertSucceeded(second.awaitResult(submitWithRetry(second, joinRequest(false))));
         assertEquals("a value", readValue(second));
         assertEquals(2, memberCount());
     }
@@ -95,14 +94,14 @@ final class RebuildIT {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("start.before");
-        String firstOperationId = first.submit(rebuildRequest(clusterName()));
+        String firstOperationId = first.submit(rebuildRequest());
         points.awaitReached();
         second.restoreEtcdBinary();
 
         assertSucceeded(second.awaitResult(submitWithRetry(
                 second,
-                withOverrides(
-                        rebuildRequest(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED, GateId.LATEST_DATA))));
+                givingUpAll(
+                        rebuildRequest()))));
         points.disarm();
         OperationView result = first.awaitResult(firstOperationId);
 
@@ -115,7 +114,7 @@ final class RebuildIT {
                     () -> {
                         // A request triggers the search for other clusters, which otherwise runs once a minute.
                         agent.awaitResult(
-                                agent.submit(rebuildRequest(clusterName()).withDryRun(true)));
+                                agent.submit(rebuildRequest().withDryRun(true)));
                         return agent.client().health().checks();
                     },
                     checks -> checks.stream()
@@ -132,7 +131,7 @@ final class RebuildIT {
         first.destroyEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
-        String recoveryId = submitWithRetry(first, recoverRequest(false).withOverrides(List.of("data-unusable")));
+        String recoveryId = submitWithRetry(first, givingUpAll(OperationRequest.of(OperationKind.RECOVER)));
         points.awaitReached();
         second.breakEtcd();
         third.breakEtcd();
@@ -143,8 +142,8 @@ final class RebuildIT {
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recoveryId + ".db");
         assertSucceeded(first.awaitResult(submitWithRetry(
                 first,
-                withOverrides(
-                        rebuildRequest(clusterName(), snapshot.toString()), GateId.MEMBERS_LOST, GateId.LATEST_DATA))));
+                givingUpAll(
+                        rebuildRequest(snapshot.toString())))));
 
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());
@@ -157,7 +156,7 @@ final class RebuildIT {
         second.breakEtcd();
         third.breakEtcd();
         OperationRequest request =
-                withOverrides(rebuildRequest(clusterName(), backup), GateId.MEMBERS_LOST, GateId.LATEST_DATA);
+                givingUpAll(rebuildRequest(backup));
         assertSucceeded(first.awaitResult(submitWithRetry(first, request)));
         Etcdctl etcd = new Etcdctl(first.endpoint());
         write(first, 20);
@@ -194,32 +193,34 @@ final class RebuildIT {
 
     @Test
     @Tag("long")
-    void rebuild_fromBackup_memberWithNewerDataCanJoin() throws Exception {
-        OperationRequest request = rebuildRequest(clusterName(), backUp());
+    void rebuild_fromBackup_memberWithNewerDataNeedsOwnConsent() throws Exception {
+        OperationRequest request = rebuildRequest(backUp());
         write(first, 3);
         awaitHighWaterMark();
-        assertRefusedBy(request, GateId.NO_QUORUM, GateId.LATEST_DATA);
+        assertRefusedBy(request, GateId.NO_QUORUM);
         second.breakEtcd();
         third.breakEtcd();
-        assertRefusedBy(request, GateId.LATEST_DATA);
-        assertSucceeded(first.awaitResult(submitWithRetry(first, withOverrides(request, GateId.LATEST_DATA))));
+        assertRefusedBy(request, GateId.LOSS_ACCEPTED);
+        assertSucceeded(first.awaitResult(submitWithRetry(first, givingUpAll(request))));
 
         second.restoreEtcdBinary();
         String oldCluster = second.client().health().cluster().id();
         String learner = new Etcdctl(first.endpoint()).addLearner("other", "http://127.0.0.1:1", TIMEOUT);
         assertEquals(
                 OperationState.REFUSED,
-                second.awaitResult(submitWithRetry(second, recoverRequest(false)))
+                second.awaitResult(submitWithRetry(second, joinRequest(false)))
                         .state());
         assertEquals(oldCluster, second.client().health().cluster().id());
         assertTrue(listFiles(second.stateDirectory()).stream().noneMatch(name -> name.contains(oldCluster)));
         new Etcdctl(first.endpoint()).removeMember(learner, TIMEOUT);
 
-        OperationView joinResult = second.awaitResult(submitWithRetry(second, recoverRequest(false)));
+        // The consent for the rebuild has named this member too, but before its data was known.
+        OperationView refusal = second.awaitResult(submitWithRetry(second, joinRequest(false)));
+        assertEquals(List.of(second.name()), GateView.missingConsent(refusal.gates()), refusal.toString());
+        OperationView joinResult = second.awaitResult(submitWithRetry(second, givingUpAll(joinRequest(false))));
         assertSucceeded(joinResult);
         Notice notice = Objects.requireNonNull(joinResult.notice());
-        assertTrue(notice.details().get(0).contains("is newer than the source of the rebuild"), notice.text());
-        assertEquals(List.of(), notice.next(), "must not suggest deleting the old data");
+        assertFalse(notice.text().contains("rm -r"), notice.text());
         assertEquals(2, memberCount());
     }
 
@@ -233,7 +234,7 @@ final class RebuildIT {
                     "sh", "-c", "kill -STOP " + agent.etcd().orElseThrow().pid()));
         }
         assertRefusedBy(
-                withOverrides(rebuildRequest(clusterName()), GateId.LATEST_DATA, GateId.MEMBERS_LOST),
+                givingUpAll(rebuildRequest()),
                 GateId.NO_QUORUM);
 
         second.breakEtcd();
@@ -242,7 +243,7 @@ final class RebuildIT {
         bytes[bytes.length - 1] ^= 1;
         Files.write(backup, bytes);
         assertRefusedBy(
-                withOverrides(rebuildRequest(clusterName(), backup.toString()), GateId.LATEST_DATA),
+                givingUpAll(rebuildRequest(backup.toString())),
                 GateId.INTACT_DATA);
 
         assertEquals(pid, first.etcd().orElseThrow().pid());
@@ -250,7 +251,7 @@ final class RebuildIT {
 
     @Test
     @Tag("long")
-    void rebuild_dataBehindWalOrHighWaterMark_isRefused() throws Exception {
+    void rebuild_dataBehindWalOrHighWaterMark_reportsLoss() throws Exception {
         Path databaseFile = first.dataDirectory().resolve("member/snap/db");
         Path backup = first.stateDirectory().resolve("backups").resolve(backUp());
         write(first, 5);
@@ -259,12 +260,13 @@ final class RebuildIT {
         awaitHighWaterMark(second);
         second.breakEtcd();
         third.breakEtcd();
-        assertRefusedBy(withOverrides(rebuildRequest(clusterName()), GateId.WAL_APPLIED), GateId.LATEST_DATA);
+        OperationView plan = first.awaitResult(submitWithRetry(first, rebuildRequest().withDryRun(true)));
+        assertTrue(plan.gates().toString().contains("committed entries are missing"), plan.toString());
 
         // Simulates a power failure that loses the last bbolt commits.
         Files.copy(backup, databaseFile, StandardCopyOption.REPLACE_EXISTING);
         FileTree initialFiles = FileTree.of(first.dataDirectory());
-        assertRefusedBy(withOverrides(rebuildRequest(clusterName()), GateId.LATEST_DATA), GateId.WAL_APPLIED);
+        assertRefusedBy(rebuildRequest(), GateId.LOSS_ACCEPTED);
 
         assertEquals(initialFiles, FileTree.of(first.dataDirectory()));
     }
@@ -278,7 +280,7 @@ final class RebuildIT {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-aside.after");
-        String operationId = first.submit(withOverrides(rebuildRequest(clusterName()), GateId.LATEST_DATA));
+        String operationId = first.submit(givingUpAll(rebuildRequest()));
         points.awaitReached();
         first.kill();
         points.disarm();
@@ -325,12 +327,8 @@ final class RebuildIT {
                 result.gates().toString());
     }
 
-    private static OperationRequest withOverrides(OperationRequest request, GateId... gates) {
-        return request.withReason("a test")
-                .withOverrides(Stream.concat(Stream.of(GateId.MEMBERS_LOST), Stream.of(gates))
-                        .distinct()
-                        .map(GateId::wireName)
-                        .toList());
+    private OperationRequest givingUpAll(OperationRequest request) {
+        return request.withAcceptLoss(agents.all().stream().map(TestAgent::name).toList());
     }
 
     private static void write(TestAgent agent, int count) {
@@ -385,22 +383,16 @@ final class RebuildIT {
         Files.move(agent.dataDirectory(), agent.dataDirectory().resolveSibling("lost"));
     }
 
-    private static OperationRequest rebuildRequest(String cluster) {
-        return rebuildRequest(cluster, null);
+    private OperationRequest rebuildRequest() {
+        return rebuildRequest(null);
     }
 
-    private static OperationRequest rebuildRequest(String cluster, @Nullable String backup) {
+    private OperationRequest rebuildRequest(@Nullable String backup) {
         return OperationRequest.of(OperationKind.REBUILD)
                 .withReason("a test")
-                .withOverrides(List.of("members-lost"))
+                .withAcceptLoss(List.of(second.name(), third.name()))
                 .withSettleSeconds(0.2)
-                .withCluster(cluster)
                 .withBackup(backup);
-    }
-
-    /** Returns the value of ETCD_INITIAL_CLUSTER_TOKEN. */
-    private String clusterName() {
-        return "test-" + first.endpoint().getHost();
     }
 
     /** Retries, because an agent that has just started may still be running crash recovery. */
@@ -412,17 +404,18 @@ final class RebuildIT {
                 operationId -> !operationId.isEmpty());
     }
 
-    private static OperationRequest recoverRequest(boolean dryRun) {
-        return OperationRequest.of(OperationKind.RECOVER)
+    private OperationRequest joinRequest(boolean dryRun) {
+        return OperationRequest.of(OperationKind.JOIN)
+                .withEndpoint(first.endpoint().toString())
                 .withReason("a test")
                 .withSettleSeconds(0.2)
                 .withDryRun(dryRun);
     }
 
-    private static void assertDryRunKeepsClusterId(TestAgent agent) throws AgentException {
+    private void assertDryRunKeepsClusterId(TestAgent agent) throws AgentException {
         String cluster = agent.client().health().cluster().id();
 
-        OperationView result = agent.awaitResult(submitWithRetry(agent, recoverRequest(true)));
+        OperationView result = agent.awaitResult(submitWithRetry(agent, joinRequest(true)));
 
         assertSucceeded(result);
         assertFalse(result.gates().isEmpty(), "the gates are checked in the rebuilt cluster");

@@ -98,7 +98,7 @@ class ForgedMarksSimulationTest {
 
         private void acceptRollback() {
             assertDoesNotThrow(
-                    () -> hosts.get(0).call(api -> api.rollbackAcceptor().accept("uid=0", "test", false)));
+                    () -> hosts.get(0).call(api -> api.rollbackAcceptor().accept("uid=0", "test", List.of(hosts.get(0).name()))));
             settle();
         }
 

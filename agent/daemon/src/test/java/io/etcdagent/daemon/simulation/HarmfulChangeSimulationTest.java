@@ -291,7 +291,7 @@ class HarmfulChangeSimulationTest {
 
     private static void acceptRollback(RepairFixture fixture) {
         Shell.Output output =
-                shell(fixture).run(fixture.pick(fixture.hosts), "etcd-agentctl accept-rollback --reason test");
+                shell(fixture).run(fixture.pick(fixture.hosts), "etcd-agentctl accept-rollback --accept-loss host1,host2,host3,host4,host5");
         assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
         fixture.scheduler.sleep(DETECTION_TIME, "let the agents apply the acceptance");
     }
@@ -413,7 +413,7 @@ class HarmfulChangeSimulationTest {
         Shell.Output output = shell.run(
                 survivor,
                 "etcd-agentctl rebuild --backup " + backup
-                        + " --override members-lost --override latest-data --reason test");
+                        + " --accept-loss host1,host2,host3");
 
         assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
     }

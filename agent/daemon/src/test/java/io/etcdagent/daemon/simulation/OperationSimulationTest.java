@@ -301,11 +301,9 @@ class OperationSimulationTest {
             ClusterId oldId = peer.data().orElseThrow().clusterId();
             run(
                     host,
-                    overriding(
-                            GateId.MEMBERS_LOST,
-                            OperationRequest.of(OperationKind.REBUILD)
-                                    .withCluster(TOKEN)
-                                    .withBackup(backup.orElse(null))),
+                    OperationRequest.of(OperationKind.REBUILD)
+                            .withAcceptLoss(backup.isPresent() ? List.of("host1", "host2", "host3") : List.of("host2", "host3"))
+                            .withBackup(backup.orElse(null)),
                     () -> voters().equals(List.of("host1")));
             assertNotEquals(oldId, data().clusterId());
         }

@@ -3,11 +3,12 @@ package io.etcdagent.daemon.simulation;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
@@ -16,6 +17,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
+import java.util.Set;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.Tag;
@@ -23,8 +25,8 @@ import org.junit.jupiter.api.Test;
 
 /**
  * Requests a rebuild on a random survivor of a random outage, even when a rebuild is inappropriate. The operator
- * confirms only that the lost hosts are gone. The rebuild must either keep every recoverable write, or
- * change nothing.
+ * names only the lost members, and only if the dry run reports no missing entries. The rebuild must either keep every
+ * recoverable write, or change nothing.
  */
 class RebuildSimulationTest {
 
@@ -89,7 +91,11 @@ class RebuildSimulationTest {
             host.unit()
                     .onAgentStart(() ->
                             assertTrue(wasRunning || !hasOldData(), "the agent starts a member that it found stopped"));
-            fixture.submit(host, request());
+            fixture.submit(host, request(List.of()).withDryRun(true));
+            fixture.awaitIdle(host);
+            boolean lossReported = fixture.lastOperation(host).gates().stream()
+                    .anyMatch(gate -> gate.evidence().contains("committed entries are missing"));
+            fixture.submit(host, request(lossReported ? List.of() : lostHosts));
             boolean disturbed = fault.getAsBoolean();
             fixture.awaitIdle(host);
             host.crashBeforeFileChange(Area.DATA, 0, false);
@@ -119,10 +125,9 @@ class RebuildSimulationTest {
                     .isPresent();
         }
 
-        private static OperationRequest request() {
-            return RepairFixture.overriding(
-                    GateId.MEMBERS_LOST,
-                    OperationRequest.of(OperationKind.REBUILD).withCluster(RepairFixture.TOKEN));
+        private static OperationRequest request(List<SimulatedHost> givenUp) {
+            return OperationRequest.of(OperationKind.REBUILD)
+                    .withAcceptLoss(givenUp.stream().map(SimulatedHost::name).toList());
         }
 
         /** The cluster is healthy, but rejects this agent. */
@@ -132,8 +137,7 @@ class RebuildSimulationTest {
             fixture.etcd.setAccess(
                     host.name(), fixture.pick(List.of(ClientAccess.TLS_REJECTED, ClientAccess.WRONG_PASSWORD)));
             int epoch = node.epoch();
-            List<String> overrides = List.of(GateId.MEMBERS_LOST.wireName(), GateId.LATEST_DATA.wireName());
-            fixture.submit(host, request().withOverrides(overrides));
+            fixture.submit(host, request(fixture.hosts));
             fixture.awaitIdle(host);
             assertEquals(epoch, node.epoch(), "a member of a healthy cluster was stopped");
         }
@@ -306,6 +310,49 @@ class RebuildSimulationTest {
         Outage outage = new Outage(scheduler, 3);
         outage.loseQuorum(Lag.NONE, /* powerFailure= */ false);
         outage.rebuild(outage::crashBeforeInstallation);
+    }
+
+    /** A member that was given up comes back with writes that the first check could not see. */
+    @Test
+    void resume_lossHasGrown_changesNothing() {
+        Scheduler.runMany(1, scheduler -> {
+            Outage outage = new Outage(scheduler, 3);
+            outage.loseQuorum(Lag.NONE, /* powerFailure= */ false);
+            outage.fixture.submit(outage.host, Outage.request(outage.fixture.hosts));
+            assertTrue(outage.fixture.awaitPhase(outage.host, Phase.MOVE_ASIDE));
+            outage.host.crash(Duration.ofMinutes(2));
+            outage.lostHosts.forEach(SimulatedHost::powerOn);
+            scheduler.sleep(Duration.ofSeconds(40), "write to the old cluster");
+            outage.lostHosts.get(0).powerOff();
+            scheduler.sleep(Duration.ofMinutes(3), "let the agent resume");
+
+            assertTrue(outage.hasOldData());
+        });
+    }
+
+    @Test
+    void acceptRollback_absentVoters_areRemovedOnlyIfAllAreNamed() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = new RepairFixture(scheduler, 5);
+            SimulatedHost host = fixture.hosts.get(0);
+            fixture.hosts.subList(3, 5).forEach(SimulatedHost::powerOff);
+            fixture.settle();
+            List<String> names = List.of("host1", "host4", "host5");
+
+            assertThrows(RequestRefusedException.class, () -> acceptRollback(host, names.subList(0, 2)));
+            assertEquals(Set.of("host4", "host5"), acceptRollback(host, names));
+            assertEquals(Set.of(), acceptRollback(host, names));
+
+            fixture.hosts.get(3).powerOn();
+            fixture.settle();
+            assertFalse(fixture.node(fixture.hosts.get(3)).hasQuorum());
+        });
+    }
+
+    private static Set<String> acceptRollback(SimulatedHost host, List<String> names) throws Exception {
+        return Set.copyOf(host.call(api -> api.rollbackAcceptor().accept("uid=0", "", names))
+                .orElseThrow()
+                .excluded());
     }
 
     @Test

@@ -482,7 +482,7 @@ class SafetyRulesTest {
                     Simulation.REJECTED_AGENT,
                     new Mutation("gates/RebuildGates", "runningVoters >= context.quorum()", "false")),
             new Rule(
-                    "a rebuild from data behind the high-water mark is refused",
+                    "a rebuild from data behind the high-water mark reports the loss",
                     Simulation.LAGGING_MEMBER,
                     new Mutation("gates/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
             new Rule(
@@ -492,7 +492,7 @@ class SafetyRulesTest {
             new Rule(
                     "a rebuild is refused while writes are only in the WAL",
                     Simulation.POWER_FAILURE,
-                    new Mutation("gates/RebuildGates", "backlog.committed() == 0", "true")),
+                    new Mutation("gates/RebuildGates", "? backlog.committed() : 0", "? 0 : 0")),
             new Rule(
                     "a resumed rebuild checks its gates again",
                     Simulation.RETURNING_QUORUM,

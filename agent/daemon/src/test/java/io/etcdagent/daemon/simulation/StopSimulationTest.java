@@ -13,7 +13,6 @@ import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.Role;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -149,9 +148,9 @@ class StopSimulationTest {
             fixture.settle();
             host.unit().detach(ActiveState.ACTIVE, ActiveState.ACTIVE);
             OperationRequest request =
-                    OperationRequest.of(OperationKind.REBUILD).withCluster(RepairFixture.TOKEN);
+                    OperationRequest.of(OperationKind.REBUILD).withAcceptLoss(List.of("host2", "host3"));
 
-            assertPortIsBlamed(run(fixture, host, RepairFixture.overriding(GateId.MEMBERS_LOST, request)));
+            assertPortIsBlamed(run(fixture, host, request));
 
             assertTrue(host.allCopies().stream().noneMatch(copy -> copy.path().contains("removed")));
         });

@@ -1,9 +1,11 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.Gate;
@@ -27,6 +29,7 @@ import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -81,6 +84,9 @@ final class RebuildOperation extends Operation {
 
     /** The first corruption found in the source data, or null if there is none or the data has not been checked yet. */
     private @Nullable String corruption;
+
+    /** The members of the new cluster, once it is serving. */
+    private List<Member> newMembers = List.of();
 
     RebuildOperation(
             OperationRun run,
@@ -363,7 +369,7 @@ final class RebuildOperation extends Operation {
             if (manifest.isEmpty() || !manifest.get().parameters().soleMember()) {
                 notice = notice.withDetail("Keep the lost hosts powered off, or disable etcd on them,"
                                 + " so that the old cluster cannot regain its quorum.")
-                        .withNext(JOINSTEP);
+                        .withNext(Steps.join(newMembers).on(NextStep.Scope.OTHER_HOSTS));
             }
             return OperationResult.of(OperationState.SUCCEEDED, notice);
         }
@@ -427,6 +433,7 @@ final class RebuildOperation extends Operation {
             MemberList members = member.members(CALL_TIMEOUT);
             run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
             otherClusters.switchTo(members);
+            newMembers = members.voters();
             return Optional.empty();
         } catch (EtcdException e) {
             return Optional.of(e);

@@ -58,6 +58,8 @@ public final class RestoredData {
 
     private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
 
+    private static final long MAX_QUICK_CHECK_BYTES = 256L << 20;
+
     /** Exceeds etcd's maximum write rate but keeps revisions below 2^53, which all clients can represent. */
     private static final long REVISIONS_PER_MILLISECOND = 100;
 
@@ -201,17 +203,25 @@ public final class RestoredData {
 
     /**
      * Returns the source on this host that loses least: the member's database file, unless the latest backup is newer or
-     * the file is corrupt. Reads the whole file if that decides between the two.
+     * the file is corrupt. A large file is checked only by the rebuild, so that a diagnosis stays fast.
      */
     public Optional<RebuildSource> bestSource() {
         DataSource database = source(Optional.empty());
         Optional<RebuildSource> backup = findLatestBackup();
         boolean preferBackup = backup.isPresent()
                 && (backup.get().revision() > database.revision()
-                        || findCorruption(Optional.empty()).isPresent());
+                        || (isQuickToCheck() && findCorruption(Optional.empty()).isPresent()));
         return preferBackup || !database.isReadable()
                 ? backup
                 : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
+    }
+
+    private boolean isQuickToCheck() {
+        try {
+            return Files.size(sourceFile(Optional.empty())) <= MAX_QUICK_CHECK_BYTES;
+        } catch (IOException e) {
+            return false;
+        }
     }
 
     private Optional<RebuildSource> findLatestBackup() {

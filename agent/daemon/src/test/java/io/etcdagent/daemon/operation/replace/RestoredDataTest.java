@@ -61,7 +61,7 @@ class RestoredDataTest {
     void isInstalling_isTrueFromOwnInhibitorUntilStagingIsDeleted() throws IOException {
         write("data/staged-by-etcd-agent/member/snap/db", "new");
         RebuildManifest manifest = new RebuildManifest(
-                new RebuildParameters(null, "c", false), new PreStopState(true, 1, 2), List.of(), 3, 4, 5, "c1");
+                new RebuildParameters(null, 7, false), new PreStopState(true, 1, 2), List.of(), 3, 4, 5, "c1");
         restoredData().writeManifest(manifest);
         assertEquals(Optional.of(manifest), restoredData().readManifest());
         restoredData().blockStart("another-operation", "A test.");

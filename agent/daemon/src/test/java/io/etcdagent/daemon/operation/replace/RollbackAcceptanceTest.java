@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Observations;
+import io.etcdagent.protocol.GateView;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -28,31 +29,39 @@ class RollbackAcceptanceTest {
         return ClusterFixture.withLeader(3, 2).servedBy(id(9), RESTORED.clusterId());
     }
 
-    @ParameterizedTest
-    @CsvSource({
-        // liveness of m2, liveness of m3, force, accepted
-        "DEAD, DEAD, false, true",
-        "DEAD, ALIVE, false, true",
-        "ALIVE, UNKNOWN, false, false",
-        "UNKNOWN, UNKNOWN, false, false",
-        "UNKNOWN, UNKNOWN, true, true",
-        "ALIVE, ALIVE, true, false"
-    })
-    void selectRestoredCluster_requiresOldClusterWithoutQuorum(
-            Liveness second, Liveness third, boolean force, boolean accepted) throws RequestRefusedException {
-        ClusterView view = restoredLocally()
+    private static ClusterView replaced(Liveness second, Liveness third) {
+        return restoredLocally()
                 .unreachable(2, second)
                 .unreachable(3, third)
                 .listAge(Duration.ofMinutes(1))
                 .cluster()
                 .withOtherClusters(List.of(AT_LOCAL_ENDPOINT));
+    }
 
-        if (accepted) {
-            assertEquals(RESTORED, RollbackAcceptance.selectRestoredCluster(view, force, "etcd"));
-        } else {
-            assertThrows(
-                    RequestRefusedException.class, () -> RollbackAcceptance.selectRestoredCluster(view, force, "etcd"));
-        }
+    private static void assertLoss(String names, ClusterView cluster, ClusterView restored, boolean compared) {
+        List<String> members = List.of(names.split(" "));
+        GateView gate = RollbackAcceptance.checkLoss(cluster, restored, compared, "m1", null);
+        assertEquals(members, GateView.missingConsent(List.of(gate)));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"DEAD, DEAD, m1", "DEAD, ALIVE, m1", "ALIVE, UNKNOWN, m2 m3", "UNKNOWN, UNKNOWN, m2 m3"})
+    void checkLoss_oldClusterMayHaveQuorum_requiresItsVoters(Liveness second, Liveness third, String names)
+            throws RequestRefusedException {
+        ClusterView view = replaced(second, third);
+
+        assertEquals(RESTORED, RollbackAcceptance.selectRestoredCluster(view));
+        assertLoss(names, view, ClusterFixture.of(1).cluster(), true);
+    }
+
+    @Test
+    void checkLoss_sameCluster_requiresAbsentOrUncomparedVoters() {
+        ClusterView complete = ClusterFixture.of(3).cluster();
+        assertLoss("m1", complete, complete, true);
+        assertLoss("m1 m2 m3", complete, complete, false);
+
+        ClusterView partial = ClusterFixture.of(5).unreachable(4).readFails(5).cluster();
+        assertLoss("m4 m5", partial, partial, true);
     }
 
     @Test
@@ -60,6 +69,7 @@ class RollbackAcceptanceTest {
         OtherCluster atPeerEndpoint = new OtherCluster(
                 Observations.endpoint(2), new MemberList(RESTORED.clusterId(), List.of(member(8, "m2", false))));
         for (ClusterView view : List.of(
+                replaced(Liveness.ALIVE, Liveness.ALIVE),
                 restoredLocally().cluster().withOtherClusters(List.of(AT_LOCAL_ENDPOINT)),
                 ClusterFixture.of(3).unreachable(2).cluster().withOtherClusters(List.of(atPeerEndpoint)),
                 restoredLocally()
@@ -68,7 +78,7 @@ class RollbackAcceptanceTest {
                         .cluster()
                         .withOtherClusters(List.of(AT_LOCAL_ENDPOINT, atPeerEndpoint)))) {
             assertThrows(
-                    RequestRefusedException.class, () -> RollbackAcceptance.selectRestoredCluster(view, true, "etcd"));
+                    RequestRefusedException.class, () -> RollbackAcceptance.selectRestoredCluster(view));
         }
     }
 }

@@ -1,0 +1,209 @@
+# shellcheck shell=bash
+# Host scenarios in which the operator runs only what etcd-agentctl prints. Sourced after scenarios.sh, whose conventions
+# apply except for the outages and lost writes that a scenario causes and checks itself. Needs three hosts.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+# host3 is down with the longest log while the others get older disks back.
+scenario_advice_rollback_with_absent_voter() {
+    local name
+    assert etcdctl_with_long_timeout host1 put /advice/before kept >/dev/null || return 1
+    for name in host1 host2; do
+        assert on_host "$name" sh -ec 'systemctl stop etcd; cp -a /var/lib/etcd /var/lib/old-disk; systemctl start etcd' || return 1
+    done
+    assert write_keys host3 /advice/discarded 100 && assert for_each_host await_high_water_mark "$(status_field host3 raftIndex)" &&
+        assert for_each_host kill_etcd || return 1
+    for name in host1 host2; do
+        assert replace_directory "$name" /var/lib/etcd /var/lib/old-disk && assert on_host "$name" systemctl start --no-block etcd || return 1
+    done
+    assert await 60 prints_step accept-rollback host1 health && consent=host3 run_printed_step host1 accept-rollback &&
+        assert [ -z "$(member_id host3)" ] && assert write_keys host1 /advice/later 3 || return 1
+    # As at a boot, nobody asks the agent.
+    assert on_host host3 systemctl start --no-block etcd && assert await 60 etcd_has_logged host3 'permanently removed' &&
+        consent=host3 follow_advice host3 diagnose && assert restore_cluster_state &&
+        assert has_keys host3 /advice/later/ 3 && assert has_keys host3 /advice/discarded/ 0
+}
+
+scenario_advice_pasting_cannot_split_cluster() {
+    local name pid
+    name=$(first_follower)
+    pid=$(main_pid "$name" etcd)
+    expected_down=("$name")
+    host_disconnect "$name"
+    assert await 60 prints_step 'etcd-agentctl rebuild' "$name" diagnose && assert exits_with 3 ctl "$name" rebuild --dry-run &&
+        assert output_contains 'may still be running' && expected_status=3 run_printed_step "$name" &&
+        assert output_contains 'rebuild --accept-loss MEMBERS' && consent=y expected_status=1 run_on_terminal "$name" 'etcd-agentctl rebuild' &&
+        assert [ "$(main_pid "$name" etcd)" = "$pid" ] && host_reconnect "$name"
+}
+
+scenario_advice_rejected_certificate() {
+    assert give_agent_foreign_certificate host1 && assert reports_unknown host1 ETCD_AGENT_CERT &&
+        assert exits_with 3 ctl host1 rebuild --accept-loss host1,host2,host3 && assert output_contains no-quorum &&
+        assert restart_agent_with host1
+}
+
+# The agent is installed on a cluster in which its certificate has no user.
+scenario_advice_missing_credentials() {
+    local state_file=/dev/stderr
+    assert etcdctl_step host1 user add root:secret && assert etcdctl_step host1 user grant-role root root &&
+        assert grant_root_role client member-host2 member-host3 && assert etcdctl_step host1 auth enable &&
+        assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*; systemctl start etcd-agent' &&
+        assert reports_unknown host1 ETCD_AGENT_ETCD_USER && assert on_host host1 install -m 0600 -o etcd /dev/stdin /etc/etcd.pass <<<secret &&
+        assert restart_agent_with host1 'Environment=ETCD_AGENT_ETCD_USER=root ETCD_AGENT_ETCD_PASSWORD_FILE=/etc/etcd.pass' &&
+        assert await_idle_cluster && assert etcdctl_step host1 auth disable && assert restart_agent_with host1
+}
+
+scenario_advice_nospace_with_dead_member() {
+    assert make_leader host1 && host_crash host3 && assert set_alarm ACTIVATE NOSPACE &&
+        assert exits_with 3 ctl host1 alarms clear --yes && run_printed_step host1 'permanently lost' &&
+        follow_advice host1 health && assert write_keys host1 /advice/space 1 || return 1
+    assert host_boot host3 && assert await 60 agent_responds host3 && consent=host3 follow_advice host3 diagnose && assert restore_cluster_state
+}
+
+# Something other than the unit keeps starting etcd, as Docker does for Kubespray. Each start modifies the database file.
+scenario_advice_rollback_with_restarts_outside_unit() {
+    local name
+    name=$(first_follower)
+    expected_down=("$name")
+    assert roll_back "$name" || return 1
+    for _ in 1 2 3; do
+        assert on_host "$name" touch "$(data_directory)/member/snap/db" && assert prints_step 'etcd-agentctl recover' "$name" diagnose &&
+            assert output_contains 'PROBLEM rolled-back' || return 1
+    done
+    run_printed_step "$name" && assert hashes_are_equal
+}
+
+# The maintenance record suggests a start, but the WAL is empty.
+scenario_advice_data_lost_during_maintenance() {
+    expected_down=(host3)
+    assert exits_with 0 ctl host3 stop && assert on_host host3 sh -c "truncate -s 0 $(data_directory)/member/wal/*.wal" &&
+        assert prints_no_start host1 health && assert prints_no_start host3 health && assert exits_with 3 ctl host3 start &&
+        consent=host3 follow_advice host1 health && assert hashes_are_equal
+}
+
+scenario_advice_no_start_beside_fork() {
+    local name
+    assert for_each_host kill_etcd && append_setting ETCD_FORCE_NEW_CLUSTER=true host1 && assert on_host host1 systemctl start etcd &&
+        remove_setting ETCD_FORCE_NEW_CLUSTER host1 && assert write_keys host1 /advice/forked 3 || return 1
+    assert prints_no_start host2 diagnose && assert prints_no_start host2 health && assert exits_with 3 ctl host2 start || return 1
+    for name in host2 host3; do consent=$name follow_advice "$name" health || return 1; done
+    assert restore_cluster_state && assert has_keys host3 /advice/forked/ 3
+}
+
+# Only the preflight finds the second fault, which has to be fixed first.
+scenario_advice_diagnose_agrees_with_refusal() {
+    expected_down=(host3)
+    assert make_leader host1 && assert roll_back host3 && append_setting ETCD_FORCE_NEW_CLUSTER=true host3 &&
+        assert exits_with 3 ctl host3 recover --yes && assert output_contains force-new-cluster &&
+        assert exits_with 1 ctl host3 diagnose || return 1
+    printed_steps | head -n 1 | grep -qi force.new.cluster || fail "the first step does not fix the setting: $output" || return 1
+    remove_setting ETCD_FORCE_NEW_CLUSTER host3
+    follow_advice host3 diagnose
+}
+
+# A backup has 5 keys and the database file 20. The disk has lost the file's later updates, but not the Raft snapshots.
+scenario_advice_power_loss_of_single_member() {
+    local name database
+    database=$(host_root host1)$(data_directory)/member/snap/db
+    for name in host2 host3; do assert exits_with 0 ctl "$name" leave --yes || return 1; done
+    append_setting ETCD_SNAPSHOT_COUNT=10 host1
+    assert write_keys host1 /advice/single 5 && assert exits_with 0 ctl host1 backup now && assert write_keys host1 /advice/single 20 &&
+        assert on_host host1 systemctl stop etcd && cp "$database" "$hosts_work/old.db" && assert on_host host1 systemctl start etcd &&
+        assert write_keys host1 /advice/single 40 && host_crash host1 && cat "$hosts_work/old.db" >"$database" || return 1
+    remove_setting ETCD_SNAPSHOT_COUNT host1
+    assert host_boot host1 && assert await 60 agent_responds host1 && consent=host1 follow_advice host1 health &&
+        assert [ -z "$(printed_steps)" ] && assert exits_with 0 ctl host1 health && assert has_keys host1 /advice/single/ 20 || return 1
+    for name in host2 host3; do assert exits_with 0 ctl "$name" join "$(client_url host1)" --yes --settle 0 || return 1; done
+    assert restore_cluster_state
+}
+
+# --- Following the printed steps -------------------------------------------------------------------
+
+# follow_advice HOST ARGUMENTS…: runs etcd-agentctl, and then each first step, up to one that is not 'diagnose'.
+follow_advice() {
+    local step_host=$1
+    output=$(ctl "$@" 2>&1)
+    log "$1# etcd-agentctl ${*:2}"$'\n'"$output"
+    for _ in 1 2; do
+        [[ $(printed_steps | head -n 1) = *'etcd-agentctl diagnose' ]] || break
+        expected_status=1 run_printed_step "$step_host" || return 1
+    done
+    run_printed_step "$step_host"
+}
+
+# run_printed_step HOST [TEXT]: runs the first step that HOST has printed in $output, or the first one that contains TEXT.
+# The step runs on the first host that it names, which is stored in $step_host.
+run_printed_step() {
+    local step
+    step=$(printed_steps | grep -F -m 1 -- "${2:-}")
+    [[ $step = *': '* ]] || fail "no command was printed: $output" || return 1
+    step_host=$1
+    [[ ! ${step%%: *} =~ (^[Oo]n|run\ on)\ (host[0-9]) ]] || step_host=${BASH_REMATCH[2]}
+    run_on_terminal "$step_host" "${step#*: }"
+}
+
+# Prints the last list of steps in $output, one per line.
+printed_steps() {
+    awk '/^ *Next:/ { steps = ""; listing = 1; sub(/Next:/, " ") }
+        !/^ / { listing = 0 }
+        listing { sub(/^ +/, ""); if ($0 != "") steps = steps $0 "\n" }
+        END { printf "%s", steps }' <<<"$output"
+}
+
+# run_on_terminal HOST COMMAND: confirms a plan, and types $consent if asked to accept a loss. Without $consent, that
+# question fails the command. Expects $expected_status, by default 0, and stores the screen in $output.
+run_on_terminal() {
+    local screen=$hosts_work/screen status
+    rm -f "$screen.status" && : >"$screen"
+    # shellcheck disable=SC2094 # the answers depend on the output
+    answer_prompts "$screen" | { on_host "$1" script -qefc "$2" /dev/null >"$screen" 2>&1; echo $? >"$screen.status"; }
+    status=$(cat "$screen.status")
+    output=$(tr -d '\r' <"$screen")
+    log "$1# $2"$'\n'"$output"
+    [ "$status" = "${expected_status:-0}" ] || fail "unexpected exit status $status"
+}
+
+answer_prompts() {
+    local answered=0 prompts
+    until [ -e "$1.status" ]; do
+        mapfile -t prompts < <(grep -oE '\[y/N\]|type the names' "$1")
+        if [ "${#prompts[@]}" -gt "$answered" ]; then
+            if [ "${prompts[answered]}" = '[y/N]' ]; then echo y; else echo "${consent:-}"; fi
+            answered=$((answered + 1))
+        fi
+        sleep 0.2
+    done
+}
+
+# --- Checks and fixtures ---------------------------------------------------------------------------
+
+# prints_step TEXT HOST ARGUMENTS…
+prints_step() {
+    output=$(ctl "${@:2}" 2>&1)
+    [[ $(printed_steps) = *"$1"* ]]
+}
+
+prints_no_start() { ! prints_step 'ctl start' "$@" || fail "a start is suggested: $output"; }
+
+# reports_unknown HOST SETTING: the agent must name the setting, and neither report an outage nor suggest a repair.
+reports_unknown() {
+    local command
+    for command in health diagnose; do
+        output=$(ctl "$1" "$command" 2>&1)
+        log "$1# etcd-agentctl $command"$'\n'"$output"
+        output_contains "$2" && ! grep -E 'is unavailable|etcd-agentctl (join|recover|rebuild|start)' <<<"$output" || return 1
+    done
+}
+
+# has_keys HOST PREFIX COUNT
+has_keys() { etcdctl_with_long_timeout "$1" get --prefix --keys-only "$2" -w fields | grep -x "\"Count\" : $3" >/dev/null; }
+
+etcd_has_logged() { on_host "$1" journalctl -u etcd --no-pager -n 200 | grep -F "$2" >/dev/null; }
+
+# A leader would otherwise try for seconds to hand over to members that are stopping too.
+kill_etcd() { on_host "$1" sh -c 'systemctl stop --no-block etcd; systemctl kill -s KILL etcd; systemctl stop etcd; systemctl reset-failed'; }
+
+# await_high_water_mark INDEX HOST
+await_high_water_mark() {
+    await 60 python3 -c 'import json, sys; sys.exit(json.load(open(sys.argv[1]))["localMark"]["index"] < int(sys.argv[2]))' \
+        "$(host_root "$2")/var/lib/etcd-agent/high-water.json" "$1"
+}
