@@ -11,8 +11,12 @@ usage: bash packaging/tests/simulate.sh [--first SEED] [--count N] [--jobs N] [-
        bash packaging/tests/simulate.sh --trace SEED DIRECTORY
 
 Runs random schedules of the fault-injection simulation in parallel, without stopping at invariant violations. Then
-prints how often each operation and each fault occurred, and the seeds that violated an invariant. Exits with status 1
+prints how often each operation and each fault occurred, and the seeds that violated each invariant. Exits with status 1
 if an invariant was violated, an operation never succeeded, or a fault never occurred.
+
+For each invariant, the report shows the share of schedules in which its situation occurred (EXERCISED), in which it
+applied without any exception (IN FORCE), and in which a fault excused an event or some writes (EXEMPTED).
+Invariant.java and Exemption.java describe them.
 
 The first run copies the classes to DIRECTORY, so the working tree may be changed and rebuilt during a run. Each result
 is saved immediately. To resume after an interruption, rerun the command. To test another build, use a new directory.

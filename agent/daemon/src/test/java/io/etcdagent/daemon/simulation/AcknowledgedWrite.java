@@ -7,5 +7,6 @@ import io.etcdagent.daemon.etcd.ClusterId;
  *
  * @param id unique within a run
  * @param index the index of its log entry
+ * @param history this write and those that its cluster had before
  */
-record AcknowledgedWrite(int id, ClusterId clusterId, long revision, long index, long atNanos) {}
+record AcknowledgedWrite(int id, ClusterId clusterId, long revision, long index, long atNanos, WriteSet history) {}

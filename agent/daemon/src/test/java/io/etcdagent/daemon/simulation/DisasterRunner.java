@@ -8,6 +8,9 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -103,9 +106,20 @@ final class DisasterRunner {
 
         out.println(statistics + "\n");
         gaps.forEach(out::println);
+        Map<String, List<String>> reasons = new TreeMap<>();
         for (long seed : violating) {
-            out.println(readReason(seed));
+            String reason = readReason(seed);
+            String invariant = Stream.of(Invariant.values())
+                    .map(Invariant::name)
+                    .filter(name -> reason.contains(": " + name + ": "))
+                    .findFirst()
+                    .orElse("OTHER");
+            reasons.computeIfAbsent(invariant, name -> new ArrayList<>()).add(reason);
         }
+        reasons.forEach((invariant, lines) -> {
+            out.println(invariant + ": " + lines.size());
+            lines.forEach(line -> out.println("  " + line));
+        });
         out.println(finished.size() + " schedules, " + violating.size() + " violations");
         return violating.isEmpty() && gaps.isEmpty();
     }

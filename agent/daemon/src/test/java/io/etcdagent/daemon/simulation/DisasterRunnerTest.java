@@ -27,8 +27,13 @@ class DisasterRunnerTest {
         BiConsumer<Scheduler, Statistics> scenario = (scheduler, statistics) -> {
             statistics.record("restart", Outcome.SUCCEEDED);
             statistics.record("event", 2);
-            if (runs.incrementAndGet() == 2) {
-                scheduler.fail("violation", null);
+            Checker checker = new Checker(scheduler, statistics);
+            int run = runs.incrementAndGet();
+            for (int i = 0; i < 2 && run < 5; i++) {
+                checker.require(
+                        Invariant.REPAIRED,
+                        run > 2 || checker.exempt(Exemption.NOTHING_TO_RESTORE, run == 1),
+                        () -> "violation");
             }
         };
         DisasterRunner runner = new DisasterRunner(directory);
@@ -46,7 +51,7 @@ class DisasterRunnerTest {
         assertEquals(5, runs.get());
         assertTrue(Files.exists(directory.resolve("violations/1.txt")));
         assertTrue(
-                lines.containsAll(List.of("restart 5 0 0 0 0", "event 10", "5 schedules, 1 violations")),
+                lines.containsAll(List.of("restart 5 0 0 0 0", "event 10", "REPAIRED 80.00 80.00 20.00", " NOTHING_TO_RESTORE 20.00", "REPAIRED: 1", "5 schedules, 1 violations")),
                 lines.toString());
     }
 

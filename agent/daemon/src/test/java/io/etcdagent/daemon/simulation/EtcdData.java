@@ -87,7 +87,11 @@ record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEntry log,
     }
 
     boolean contains(AcknowledgedWrite write) {
-        return state().keys().containsClientWrite(write.id());
+        return writes().contains(write.id());
+    }
+
+    WriteSet writes() {
+        return state().keys().clientWrites();
     }
 
     /** Returns the data in the database file, ignoring the WAL. */
@@ -139,6 +143,6 @@ record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEntry log,
     @Override
     public String toString() {
         return "member " + memberId + " of cluster " + clusterId + " at term " + term + ", index " + lastIndex()
-                + ", revision " + revision();
+                + ", revision " + revision() + ", with " + writes();
     }
 }

@@ -41,6 +41,10 @@ final class Inventory {
         return hosts.stream().filter(SimulatedHost::isPoweredOn).toList();
     }
 
+    List<SimulatedHost> survivingHosts() {
+        return hosts.stream().filter(host -> !isLost(host.name())).toList();
+    }
+
     Optional<SimulatedHost> find(String name) {
         return hosts.stream().filter(host -> host.name().equals(name)).findFirst();
     }

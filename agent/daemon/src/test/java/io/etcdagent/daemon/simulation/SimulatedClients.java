@@ -112,7 +112,8 @@ final class SimulatedClients {
                     node.runningData().clusterId(),
                     entry.state().keys().revision(),
                     entry.index(),
-                    scheduler.nanos());
+                    scheduler.nanos(),
+                    entry.state().keys().clientWrites());
             scheduler.record(node.host(), "acknowledges", write);
             acknowledged.add(write);
             return Optional.of(write);

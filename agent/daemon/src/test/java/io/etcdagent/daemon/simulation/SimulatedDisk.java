@@ -40,6 +40,7 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
     private Area faultArea = Area.DATA;
     private int changesUntilFault;
     private Runnable fault = () -> {};
+    private Runnable dataObserver = () -> {};
 
     SimulatedDisk(Scheduler scheduler) {
         this.scheduler = scheduler;
@@ -111,6 +112,11 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
         fault = action;
     }
 
+    /** Sets an action that runs right before each change of the agent to the data directory, in the same step. */
+    void observeDataChanges(Runnable observer) {
+        dataObserver = observer;
+    }
+
     /** Unwinds the threads of a crashed process, so that their {@code finally} blocks cannot clean up. */
     @Override
     public void beforeAccess() {
@@ -128,6 +134,9 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
         if (area == faultArea && changesUntilFault > 0 && --changesUntilFault == 0) {
             scheduler.record("fault before", operation, path);
             fault.run();
+        }
+        if (area == Area.DATA) {
+            dataObserver.run();
         }
     }
 }

@@ -1,5 +1,10 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
+import io.etcdagent.daemon.etcd.MemberId;
+import java.nio.charset.StandardCharsets;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.config.AgentConfig;
@@ -82,6 +87,7 @@ final class SimulatedHost {
     /** Incremented whenever the power fails, so that a reboot does not power on a host that was turned off meanwhile. */
     private int powerCutCount;
 
+    private Optional<MemberId> rolledBackMember = Optional.empty();
     private int pendingRequests;
 
     private boolean losesCheckpointOnReboot;
@@ -202,6 +208,37 @@ final class SimulatedHost {
     /** Returns the data of the running etcd, or else the data on which it would start. */
     Optional<EtcdData> data() {
         return etcd.node(name).data();
+    }
+
+    /** Returns the data in the data directory, which a running etcd may no longer be using. */
+    Optional<EtcdData> storedData() {
+        return unit.storedData();
+    }
+
+    /** Returns whether the member's data was rolled back, even if it has caught up since. */
+    boolean wasRolledBack() {
+        return rolledBackMember.isPresent() && rolledBackMember.equals(data().map(EtcdData::memberId));
+    }
+
+    /** Returns the high-water marks in the agent's state directory. */
+    Optional<PersistedState> storedMarks() {
+        String path = SimulatedDisk.STATE_DIRECTORY + "/high-water.json";
+        return disk.find(path).map(file -> {
+            try {
+                String json = new String(file.content().bytes(), StandardCharsets.UTF_8);
+                return VersionedJson.read(json, PersistedState.class, path);
+            } catch (CoordinationException e) {
+                throw new IllegalStateException("the marks were not written atomically", e);
+            }
+        });
+    }
+
+    /** Returns the member's data and the backups. */
+    List<DataCopy> restorableCopies() {
+        return allCopies().stream()
+                .filter(copy -> copy.path().startsWith(SimulatedDisk.DATA_DIRECTORY + "/member/")
+                        || copy.path().startsWith(SimulatedDisk.BACKUP_DIRECTORY))
+                .toList();
     }
 
     /** Returns all copies of etcd's data on the disks, including backups and data that is staged or was moved aside. */
@@ -393,6 +430,7 @@ final class SimulatedHost {
             scheduler.record("the disks of " + name + " are rolled back");
             disk.volume(Area.STATE).restore(image.state());
             disk.volume(Area.DATA).restore(image.data());
+            rolledBackMember = data().map(EtcdData::memberId);
         });
     }
 
@@ -401,6 +439,7 @@ final class SimulatedHost {
         rebootAfter(() -> {
             scheduler.record("the data volume of " + name + " is rolled back");
             disk.volume(Area.DATA).restore(image.data());
+            rolledBackMember = data().map(EtcdData::memberId);
         });
     }
 

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.Transaction.Comparison;
 import io.etcdagent.daemon.etcd.Transaction.Write;
-import java.math.BigInteger;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -20,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 final class SimulatedKeyStore {
 
     static final SimulatedKeyStore EMPTY =
-            new SimulatedKeyStore(null, 1, new TreeMap<>(), List.of(), 0, new Usage(0, 0), BigInteger.ZERO);
+            new SimulatedKeyStore(null, 1, new TreeMap<>(), List.of(), 0, new Usage(0, 0), WriteSet.EMPTY);
 
     /**
      * Byte counts, summed over all revisions.
@@ -44,7 +43,7 @@ final class SimulatedKeyStore {
     private final Usage usage;
 
     /** The {@linkplain AcknowledgedWrite#id IDs} of all client writes up to this revision. */
-    private final BigInteger clientWrites;
+    private final WriteSet clientWrites;
 
     private SimulatedKeyStore(
             @Nullable SimulatedKeyStore previous,
@@ -53,7 +52,7 @@ final class SimulatedKeyStore {
             List<String> changedKeys,
             int hash,
             Usage usage,
-            BigInteger clientWrites) {
+            WriteSet clientWrites) {
         this.previous = previous;
         this.revision = revision;
         this.keys = keys;
@@ -76,8 +75,8 @@ final class SimulatedKeyStore {
         return usage;
     }
 
-    boolean containsClientWrite(int id) {
-        return clientWrites.testBit(id);
+    WriteSet clientWrites() {
+        return clientWrites;
     }
 
     /** Returns the store as it was at an earlier revision. */
@@ -174,7 +173,7 @@ final class SimulatedKeyStore {
                 changedKeys,
                 hash,
                 usage.plus(padding.written(), padding.obsolete()),
-                clientWrites.setBit(id));
+                clientWrites.with(id));
     }
 
     /** Advances the revision without changing a key. */

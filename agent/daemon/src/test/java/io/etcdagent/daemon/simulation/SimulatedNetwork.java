@@ -66,6 +66,11 @@ final class SimulatedNetwork {
         lossRate = rate;
     }
 
+    /** Returns whether every call of the clients on one host reaches a member on the other, and is authorized. */
+    boolean isReliable(String clientHost, String memberHost) {
+        return lossRate == 0 && access(clientHost) == ClientAccess.GRANTED && isConnected(clientHost, memberHost);
+    }
+
     boolean shouldLoseCall() {
         return lossRate > 0 && scheduler.random().nextDouble() < lossRate;
     }

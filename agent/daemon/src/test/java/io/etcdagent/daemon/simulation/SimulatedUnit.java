@@ -319,6 +319,10 @@ final class SimulatedUnit implements EtcdUnit {
         return dataDirectory.isBlocked();
     }
 
+    Optional<EtcdData> storedData() {
+        return dataDirectory.read();
+    }
+
     boolean wasStartedUnsafely() {
         return startedHarmfully;
     }

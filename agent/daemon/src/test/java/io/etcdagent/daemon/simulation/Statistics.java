@@ -6,7 +6,7 @@ import java.util.Map;
 import java.util.StringJoiner;
 import java.util.TreeMap;
 
-/** Counts the outcomes of commands and the faults across many runs. Thread-safe. */
+/** Counts the outcomes of commands, the faults and the invariants that applied, across many runs. Thread-safe. */
 final class Statistics {
 
     enum Outcome {
@@ -19,6 +19,12 @@ final class Statistics {
         /** An agent started and found a checkpoint of the operation. */
         RESUMED
     }
+
+    /** The prefix of the events that count schedules. They are shown as shares. */
+    private static final String SCHEDULES = "schedules";
+
+    private static final String CHECKED = SCHEDULES + " checking ";
+    private static final String EXEMPTED = SCHEDULES + " exempting ";
 
     private final Map<String, Map<Outcome, Long>> outcomes = new TreeMap<>();
     private final Map<String, Long> events = new TreeMap<>();
@@ -38,6 +44,20 @@ final class Statistics {
     /** Adds to the count of an event. A count of zero lists the event in the table. */
     synchronized void record(String event, long count) {
         events.merge(event, count, Long::sum);
+    }
+
+    void recordSchedule() {
+        record(SCHEDULES);
+    }
+
+    /** Counts a schedule in which the situation that the invariant is about has occurred. */
+    void recordChecked(Invariant invariant) {
+        record(CHECKED + invariant);
+    }
+
+    /** Counts a schedule that has needed an {@link Exemption}, or any exemption from an {@link Invariant}. */
+    void recordExempted(Enum<?> subject) {
+        record(EXEMPTED + subject);
     }
 
     synchronized long count(String event) {
@@ -82,7 +102,32 @@ final class Statistics {
             }
         });
         table.append(String.format(Locale.ROOT, "%n%n%-40s%10s", "EVENT", "COUNT"));
-        events.forEach((event, count) -> table.append(String.format(Locale.ROOT, "%n%-38s%12d", event, count)));
+        events.forEach((event, count) -> {
+            if (!event.startsWith(SCHEDULES)) {
+                table.append(String.format(Locale.ROOT, "%n%-38s%12d", event, count));
+            }
+        });
+        return table + formatInvariants();
+    }
+
+    private String formatInvariants() {
+        String row = "%n%-40s%10s%10s%10s";
+        StringBuilder table = new StringBuilder("\n");
+        table.append(row.formatted("INVARIANT (% OF SCHEDULES)", "EXERCISED", "IN FORCE", "EXEMPTED"));
+        for (Invariant invariant : Invariant.values()) {
+            long exempted = count(EXEMPTED + invariant);
+            table.append(row.formatted(
+                    invariant, share(count(CHECKED + invariant)), share(count(SCHEDULES) - exempted), share(exempted)));
+            for (Exemption exemption : Exemption.values()) {
+                if (exemption.invariant() == invariant) {
+                    table.append(row.formatted("  " + exemption, "", "", share(count(EXEMPTED + exemption))));
+                }
+            }
+        }
         return table.toString();
+    }
+
+    private String share(long schedules) {
+        return String.format(Locale.ROOT, "%.2f", 100.0 * schedules / Math.max(1, count(SCHEDULES)));
     }
 }
