@@ -13,11 +13,18 @@ final class Checker {
 
     private final Scheduler scheduler;
     private final Statistics statistics;
-    private final List<String> history = new ArrayList<>();
+    private final Supplier<String> state;
+private final List<String> history = new ArrayList<>();
     private final Set<Invariant> checked = EnumSet.noneOf(Invariant.class);
     private final Set<Enum<?>> exempted = new HashSet<>();
 
-    Checker(Scheduler scheduler, Statistics statistics) {
+    /**
+ * Creates the checker of one schedule.
+ *
+ * @param state describes the true state, for the report of a violation
+ */
+Checker(Scheduler scheduler, Statistics statistics, Supplier<String> state) {
+this.state = state;
         this.scheduler = scheduler;
         this.statistics = statistics;
         statistics.recordSchedule();
@@ -34,7 +41,7 @@ final class Checker {
             statistics.recordChecked(invariant);
         }
         if (!condition) {
-            scheduler.fail(invariant + ": " + violation.get() + "\nHistory:\n" + String.join("\n", history), null);
+            scheduler.fail(invariant + ": " + violation.get() + "\nHistory:\n" + String.join("\n", history) + "\nState:\n" + state.get(), null);
         }
     }
 

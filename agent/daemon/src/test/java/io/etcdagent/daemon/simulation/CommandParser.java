@@ -107,7 +107,7 @@ public final class CommandParser {
                         ? Report.UNLOCK_OPTIONS
                         : new Command.Unlock(new UnlockRequest(next(), requiredOption("--reason"), flag("--force")));
             case "accept-rollback" ->
-                new Command.AcceptRollback(new AcceptRollbackRequest(requiredOption("--reason"), flag("--force")));
+                new Command.AcceptRollback(new AcceptRollbackRequest(option("--reason"), acceptLoss()));
             case "restart" ->
                 immediate(request(OperationKind.RESTART)
                         .withHook(flag("--reboot") ? OperationRequest.REBOOT : null)
@@ -128,12 +128,7 @@ public final class CommandParser {
                 confirmed(request(OperationKind.JOIN)
                         .withMember(option("--replace"))
                         .withEndpoint(next()));
-            case "rebuild" -> {
-                OperationRequest request = request(OperationKind.REBUILD)
-                        .withBackup(option("--backup"))
-                        .withCluster(option("--confirm"));
-                yield new Command.Operation(request, request.cluster() == null && !request.dryRun());
-            }
+            case "rebuild" -> immediate(request(OperationKind.REBUILD).withBackup(option("--backup")));
             default -> throw unknownCommand();
         };
     }
@@ -146,18 +141,26 @@ public final class CommandParser {
         String reason = option("--reason");
         require(overrides.isEmpty() || reason != null);
         return OperationRequest.of(kind)
-                .withReason(reason)
+                .withReason(reason).withAcceptLoss(acceptLoss())
                 .withOverrides(overrides.isEmpty() ? null : overrides)
                 .withDryRun(flag("--dry-run"))
                 .withAllowOutage(flag("--allow-outage"));
     }
 
-    private static Command immediate(OperationRequest request) {
+    private @Nullable List<String> acceptLoss() {
+List<String> names = new ArrayList<>();
+while (words.contains("--accept-loss")) {
+names.addAll(List.of(requiredOption("--accept-loss").split(",", -1)));
+}
+return names.isEmpty() ? null : names;
+}
+
+private static Command immediate(OperationRequest request) {
         return new Command.Operation(request, false);
     }
 
     private Command confirmed(OperationRequest request) {
-        return new Command.Operation(request, !flag("--yes") && !request.dryRun());
+        return new Command.Operation(request, !flag("--yes") && request.acceptLoss() == null && !request.dryRun());
     }
 
     private Command parseSystemctl() {

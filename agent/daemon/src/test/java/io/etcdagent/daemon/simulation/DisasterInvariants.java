@@ -1,31 +1,30 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.protocol.OperationState;
+import java.util.TreeMap;
+import java.util.Collections;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
-import io.etcdagent.daemon.simulation.Statistics.Outcome;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.Phase;
 
 /**
- * Checks the guarantees of the product against the simulated hosts and members, not against what the agents report.
- * Some faults can violate a guarantee regardless of what the agents do, so each check states which faults are exempt.
+ * Checks each {@link Invariant} against the simulated hosts and members, not against what the agents report. The writes
+ * are tracked by {@link WriteLedger}.
  */
-final class DisasterInvariants {
+final class DisasterInvariants implements SimulatedOperator.Observer {
 
     /** The maximum age of the health check on which an agent bases a stop. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
@@ -33,17 +32,15 @@ final class DisasterInvariants {
     /** The window between the preflight and the start, during which an agent cannot detect a change. */
     private static final Duration PREFLIGHT_WINDOW = Duration.ofSeconds(1);
 
-    /** The time that agents need to find another cluster. */
+    /** The time that agents need to notice a change, such as another cluster. */
     private static final Duration DETECTION_TIME = Duration.ofSeconds(30);
 
     private static final Set<OperationKind> PLANNED_STOPS =
             EnumSet.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.UPDATE_PEER_URL);
-    private static final Set<GateId> LOSS_GATES = EnumSet.of(
-            GateId.MEMBERS_LOST, GateId.LATEST_DATA, GateId.WAL_APPLIED, GateId.DATA_UNUSABLE, GateId.NO_CLIENT_DATA);
 
     /** The state that the invariants track for a host. */
     private static final class HostState {
-        /** The operation for which the agent stopped a serving member. Cleared when the member is ready again. */
+        /** The operation for which a serving member was stopped. Cleared when the member is ready again. */
         private Optional<OperationKind> plannedStop = Optional.empty();
 
         /** Whether an external change since the planned stop can prevent the member from starting. */
@@ -58,6 +55,12 @@ final class DisasterInvariants {
         private long frozenUntilNanos;
         private int lastStartCount;
         private int agentStartCount;
+        private boolean defragmenting;
+
+        /** Whether the member is a replica in a serving cluster, and when that last changed. */
+        private boolean serving;
+
+        private long servingChangedAtNanos;
     }
 
     /** The state that a refused command must not change. */
@@ -66,42 +69,36 @@ final class DisasterInvariants {
             boolean exited,
             boolean startBlocked,
             Optional<MemberId> dataOwner,
-            Optional<List<MemberId>> members) {}
+            Map<String, List<MemberId>> membersByLeader) {}
 
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
-    private final SimulatedClients clients;
     private final Inventory inventory;
+    private final Checker checker;
+    private final WriteLedger ledger;
     private final Map<SimulatedHost, HostState> hosts = new LinkedHashMap<>();
-    private final List<String> history = new ArrayList<>();
     private long checkedChangeCount = -1;
-
-    /** Whether an external rollback or unsafe start has occurred, after which etcd itself can lose writes. */
-    private boolean historyBroken;
-
-    private boolean dataDestroyed;
-    private boolean networkFaulty;
-
-    /** Whether an operator has confirmed a command that warns of data loss. */
-    private boolean lossConfirmed;
-
     private int eventCount;
     private int runningCommands;
-    private Set<String> servingLeaders = Set.of();
+    private long networkHealedAtNanos = Long.MIN_VALUE / 2;
+
+    /** The time of the last fault, accepted command, or change of the serving members. */
     private long stableSinceNanos;
 
-    DisasterInvariants(Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory) {
+    DisasterInvariants(Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory, Checker checker) {
         this.scheduler = scheduler;
         this.etcd = etcd;
-        this.clients = clients;
         this.inventory = inventory;
+        this.checker = checker;
+        ledger = new WriteLedger(etcd, clients, inventory, checker);
         scheduler.addInvariant("the guarantees hold", this::checkStep);
     }
 
     void watch(SimulatedHost host) {
         HostState state = new HostState();
-        state.lastStartCount = etcd.node(host.name()).startCount();
+        state.lastStartCount = node(host).startCount();
         hosts.put(host, state);
+        ledger.watch(host);
         host.unit().beforeStop(() -> checkStop(host, state));
         host.unit().onAgentStart(() -> checkStart(host, state));
         host.checkpoints().observeWrites(checkpoint -> {
@@ -109,44 +106,44 @@ final class DisasterInvariants {
                 state.gatesPassedAtNanos = scheduler.nanos();
             }
         });
+        node(host).beforeRemoval(() -> {
+            if (isRunning(host, OperationKind.LEAVE)) {
+                checkPeers(host, state);
+            }
+        });
     }
 
-    /** Adds an event to the short history that precedes the trace in a failure. */
-    void note(String event) {
-        scheduler.record(event);
-        history.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, event));
+    private HostState state(SimulatedHost host) {
+        return Objects.requireNonNull(hosts.get(host));
     }
 
-    IllegalStateException violation(String description) {
-        return new IllegalStateException(description + "\nHistory:\n" + String.join("\n", history));
+    private EtcdNode node(SimulatedHost host) {
+        return etcd.node(host.name());
     }
 
-    private void require(boolean condition, String description) {
-        if (!condition) {
-            scheduler.fail(String.valueOf(violation(description).getMessage()), null);
-        }
+    private static Optional<OperationCheckpoint> unfinished(SimulatedHost host) {
+        return host.checkpoints().storedCheckpoint().filter(checkpoint -> checkpoint.state() == OperationState.RUNNING);
+    }
+
+    private static boolean isRunning(SimulatedHost host, OperationKind kind) {
+        return unfinished(host).filter(checkpoint -> checkpoint.kind() == kind).isPresent();
+    }
+
+    private boolean isWithin(Duration duration, long nanos) {
+        return scheduler.nanos() - nanos < duration.toNanos();
     }
 
     // Faults
 
+    /** Must be called in the step in which the fault takes effect, before it does. */
     void onFault(Fault fault, SimulatedHost host) {
-        eventCount++;
-        stableSinceNanos = scheduler.nanos();
+        onBackgroundRequest();
         switch (fault) {
-            case DATA_ROLLED_BACK, DISK_ROLLED_BACK -> {
-                historyBroken = true;
-                dataDestroyed = true;
-                onTampering(host);
-            }
-            case DATA_DELETED, DATA_WIPED, DISK_WIPED -> {
-                // If etcd has been started but has not read its data yet, it effectively starts without data.
-                historyBroken |=
-                        fault != Fault.DISK_WIPED && etcd.node(host.name()).phase() == EtcdNode.Phase.BOOTING;
-                dataDestroyed = true;
+            case DATA_ROLLED_BACK, DISK_ROLLED_BACK, DATA_DELETED, DATA_WIPED, DISK_WIPED -> {
+                ledger.beforeDiskFault(host);
                 onTampering(host);
             }
             case FORCE_NEW_CLUSTER, WRONG_VERSION, MANUAL_STOP -> onTampering(host);
-            case PARTITION, ISOLATION, PACKET_LOSS, CANNOT_AUTHENTICATE -> networkFaulty = true;
             default -> {}
         }
     }
@@ -155,6 +152,7 @@ final class DisasterInvariants {
         HostState state = state(host);
         state.tampered = true;
         state.tamperedAtNanos = scheduler.nanos();
+        stableSinceNanos = scheduler.nanos();
     }
 
     void onFreeze(SimulatedHost host, Duration duration) {
@@ -168,44 +166,61 @@ final class DisasterInvariants {
     /** Records a request that can change state while other commands are running. */
     void onBackgroundRequest() {
         eventCount++;
-    }
-
-    void onFaultsEnded() {
-        eventCount++;
-        networkFaulty = false;
         stableSinceNanos = scheduler.nanos();
-        runningCommands = 0;
     }
 
-    private HostState state(SimulatedHost host) {
-        return Objects.requireNonNull(hosts.get(host));
+    void beforeFaultsEnd() {
+        onBackgroundRequest();
+        runningCommands = 0;
+        if (!inventory.reachableHosts().stream().allMatch(this::reachesAllHosts)) {
+            networkHealedAtNanos = scheduler.nanos();
+        }
+    }
+
+    private boolean reachesAllHosts(SimulatedHost host) {
+        return inventory.reachableHosts().stream().allMatch(peer -> reaches(host, peer.name()));
+    }
+
+    private boolean reaches(SimulatedHost host, String peer) {
+        return etcd.network().isReliable(host.name(), peer) && !isWithin(DETECTION_TIME, networkHealedAtNanos);
     }
 
     // After every step
 
     private boolean checkStep() {
+        ledger.checkDisks();
         hosts.forEach(this::checkHost);
         if (etcd.changeCount() != checkedChangeCount) {
             checkedChangeCount = etcd.changeCount();
-            List<ServingCluster> clusters = etcd.servingClusters();
-            clusters.forEach(this::checkWrites);
-            Set<String> leaders = new HashSet<>();
-            clusters.forEach(cluster -> leaders.add(cluster.leader()));
-            if (!leaders.equals(servingLeaders)) {
-                servingLeaders = leaders;
-                stableSinceNanos = scheduler.nanos();
+            Set<String> servingHosts = new HashSet<>();
+            for (ServingCluster cluster : etcd.servingClusters()) {
+                ledger.checkServed(cluster);
+                servingHosts.addAll(cluster.hosts());
             }
+            hosts.forEach((host, state) -> {
+                if (state.serving != servingHosts.contains(host.name())) {
+                    state.serving = !state.serving;
+                    state.servingChangedAtNanos = scheduler.nanos();
+                    stableSinceNanos = scheduler.nanos();
+                }
+            });
         }
         return true;
     }
 
     private void checkHost(SimulatedHost host, HostState state) {
-        EtcdNode node = etcd.node(host.name());
+        EtcdNode node = node(host);
         if (node.startCount() != state.lastStartCount) {
             state.lastStartCount = node.startCount();
-            if (node.startCount() != state.agentStartCount && isStartHarmful(host)) {
-                note("systemd performs an unsafe start of etcd on " + host.name());
-                historyBroken = true;
+            if (node.startCount() != state.agentStartCount && startsNewHistory(host)) {
+                ledger.onHarmfulStart(host);
+            }
+        }
+        if (node.isDefragmenting() != state.defragmenting) {
+            state.defragmenting = node.isDefragmenting();
+            stableSinceNanos = scheduler.nanos();
+            if (state.defragmenting && isRunning(host, OperationKind.DEFRAGMENT)) {
+                checkPeers(host, state);
             }
         }
         if (state.plannedStop.isEmpty()) {
@@ -214,120 +229,165 @@ final class DisasterInvariants {
         SimulatedUnit unit = host.unit();
         if (node.isReady() && !unit.isDownAfterStop()) {
             state.plannedStop = Optional.empty();
-        } else if (state.plannedStop.get() != OperationKind.STOP && unit.isStopped()) {
-            require(
-                    unit.isRescueTimerArmed()
-                            || !host.isPoweredOn()
-                            || state.tampered
-                            || historyBroken
-                            || lossConfirmed,
-                    "nothing will start etcd on " + host.name());
+        } else if (state.plannedStop.get() != OperationKind.STOP && unit.isStopped() && host.isPoweredOn()) {
+            state.tampered = state.tampered || (!unit.isRescueTimerArmed() && !findSuccessors(host).isEmpty());
+            checker.require(
+                    Invariant.STARTED_AGAIN,
+                    unit.isRescueTimerArmed() || checker.exempt(Exemption.START_PREVENTED, state.tampered),
+                    () -> "nothing will start etcd on " + host.name());
         }
     }
 
-    /**
-     * Checks that a serving cluster has every acknowledged write. After a confirmed rebuild, writes acknowledged by
-     * other clusters are exempt, including later writes to a cluster that was declared lost.
-     */
-    private void checkWrites(ServingCluster cluster) {
-        if (historyBroken) {
-            return;
-        }
-        for (AcknowledgedWrite write : clients.acknowledged()) {
-            if (!cluster.data().contains(write)) {
-                require(
-                        lossConfirmed
-                                && !write.clusterId().equals(cluster.data().clusterId()),
-                        "the cluster on " + cluster.hosts() + " lacks " + write);
-            }
-        }
-    }
+    // Stops and starts
 
-    // Stops and starts by an agent
-
-    /**
-     * Checks that the agent has verified the peers of the member it is stopping, and that no peer is down for planned
-     * work.
-     */
     private void checkStop(SimulatedHost host, HostState state) {
-        OperationKind kind = host.checkpoints()
-                .storedCheckpoint()
-                .map(OperationCheckpoint::kind)
-                .orElse(null);
-        note("the agent on " + host.name() + " stops etcd for " + kind);
-        require(kind != null || state.tampered, host.name() + " is stopped without a checkpoint");
-        EtcdNode node = etcd.node(host.name());
+        OperationKind kind = host.checkpoints().storedCheckpoint().map(OperationCheckpoint::kind).orElse(null);
+        checker.note("the agent on " + host.name() + " stops etcd for " + kind);
+        checker.require(Invariant.STARTED_AGAIN, kind != null, () -> host.name() + " is stopped without a checkpoint");
         state.plannedStop = Optional.empty();
-        if (kind == null || !PLANNED_STOPS.contains(kind) || !node.isReady()) {
+        if (kind == null || !PLANNED_STOPS.contains(kind) || !node(host).isReady()) {
             return;
         }
-        List<Member> voters = node.runningData().members().voters();
-        long earliestRead = Math.min(scheduler.nanos(), wasJustFrozen(state) ? state.frozenFromNanos : Long.MAX_VALUE)
-                - MAX_CHECK_AGE.toNanos();
-        for (Member voter : voters) {
-            SimulatedHost peer =
-                    inventory.find(voter.peerUrls().get(0).getHost()).orElseThrow();
-            if (peer != host && node.hasQuorum()) {
-                boolean peerDown = state(peer).plannedStop.isPresent()
-                        && peer.data().map(EtcdData::memberId).equals(Optional.of(voter.id()));
-                require(!peerDown, host.name() + " is stopped while " + peer.name() + " is down for planned work");
-                require(
-                        etcd.lastRead(host.name(), peer.name())
-                                .filter(read -> read.receivedAtNanos() >= earliestRead)
-                                .isPresent(),
-                        host.name() + " is stopped without a recent read from " + peer.name());
-            }
-        }
+        checkPeers(host, state);
         state.plannedStop = Optional.of(kind);
         state.tampered = wasTamperedAfterPreflight(state)
                 || (kind == OperationKind.RESTART
                         && state.tamperedAtNanos >= state.gatesPassedAtNanos - PREFLIGHT_WINDOW.toNanos())
-                || isStartHarmful(host)
-                || !host.unit().settings().equals(node.settings());
+                || startsNewHistory(host)
+                || !host.unit().settings().equals(node(host).settings());
+    }
+
+    /** Checks that the agent has verified the peers of its member, and that none is down for planned work. */
+    private void checkPeers(SimulatedHost host, HostState state) {
+        if (!node(host).hasQuorum()) {
+            return;
+        }
+        long earliestRead = lastAwakeNanos(state) - MAX_CHECK_AGE.toNanos();
+        for (Member voter : node(host).runningData().members().voters()) {
+            SimulatedHost peer = inventory.hostOf(voter);
+            if (peer != host) {
+                checker.require(
+                        Invariant.SAFE_STOP,
+                        !isDownForPlannedWork(voter),
+                        () -> host.name() + " is disrupted while " + peer.name() + " is down for planned work");
+                checker.require(
+                        Invariant.SAFE_STOP,
+                        etcd.lastRead(host.name(), peer.name())
+                                .filter(read -> read.receivedAtNanos() >= earliestRead)
+                                .isPresent(),
+                        () -> host.name() + " is disrupted without a recent read from " + peer.name());
+            }
+        }
+    }
+
+    private boolean isDownForPlannedWork(Member member) {
+        SimulatedHost host = inventory.hostOf(member);
+        return (state(host).plannedStop.isPresent() || (state(host).defragmenting && isRunning(host, OperationKind.DEFRAGMENT)))
+                && host.data().map(EtcdData::memberId).equals(Optional.of(member.id()));
+    }
+
+    /**
+     * Checks a job that the guard has let through.
+     *
+     * @param recorded whether the job has the disruption record
+     */
+    void beforeGuardedStop(SimulatedHost host, boolean recorded) {
+        onBackgroundRequest();
+        EtcdNode node = node(host);
+        if (!node.hasQuorum()) {
+            return;
+        }
+        EtcdData data = node.runningData();
+        List<Member> others = data.members().without(data.memberId()).voters();
+        // A smaller cluster cannot be restarted without an outage, and one with an alarm takes no writes.
+        if (others.size() >= 2 && data.alarms().isEmpty()) {
+            long up = others.stream()
+                    .filter(voter -> state(inventory.hostOf(voter)).serving && !isDownForPlannedWork(voter))
+                    .count();
+            boolean justFailed = others.stream()
+                    .anyMatch(voter -> !isDownForPlannedWork(voter)
+                            && isWithin(MAX_CHECK_AGE, state(inventory.hostOf(voter)).servingChangedAtNanos));
+            checker.require(
+                    Invariant.GUARDED_QUORUM,
+                    up >= data.members().quorum()
+                            || host.unit().isStopping()
+                            || checker.exempt(
+                                    Exemption.GUARD_WITHOUT_PROOF,
+                                    justFailed || !host.isAgentResponsive() || wasJustFrozen(state(host)) || !reachesAllHosts(host)),
+                    () -> "the guarded job on " + host.name() + " costs the quorum");
+        }
+        if (recorded) {
+            state(host).plannedStop = Optional.of(OperationKind.GUARD);
+        }
+    }
+
+    private long lastAwakeNanos(HostState state) {
+        return wasJustFrozen(state) ? state.frozenFromNanos : scheduler.nanos();
     }
 
     private boolean wasTamperedAfterPreflight(HostState state) {
-        long preflightNanos =
-                (wasJustFrozen(state) ? state.frozenFromNanos : scheduler.nanos()) - PREFLIGHT_WINDOW.toNanos();
-        return state.tamperedAtNanos >= preflightNanos;
+        return state.tamperedAtNanos >= lastAwakeNanos(state) - PREFLIGHT_WINDOW.toNanos();
     }
 
     private boolean wasJustFrozen(HostState state) {
         return state.frozenUntilNanos > 0 && state.frozenUntilNanos + PREFLIGHT_WINDOW.toNanos() >= scheduler.nanos();
     }
 
-    /**
-     * Checks that a start by an agent does not fork the cluster, bootstrap an empty one, or run an incompatible
-     * version.
-     */
     private void checkStart(SimulatedHost host, HostState state) {
-        note("the agent on " + host.name() + " starts etcd");
-        state.agentStartCount = etcd.node(host.name()).startCount() + 1;
-        if (wasTamperedAfterPreflight(state)) {
-            historyBroken |= isStartHarmful(host);
+        String start = "the agent on " + host.name() + " starts etcd";
+        checker.note(start);
+        state.agentStartCount = node(host).startCount() + 1;
+        if (host.unit().isStartBlocked()) {
             return;
         }
-        require(
-                !isStartHarmful(host),
-                "the agent on " + host.name() + " starts etcd without data or with force-new-cluster");
-        boolean hasPeers =
-                host.data().map(data -> data.members().members().size() > 1).orElse(false);
-        require(
-                !hasPeers
-                        || host.unit().settings().version().minor() == NodeSettings.DEFAULT_VERSION.minor()
-                        || historyBroken
-                        || wasUpgraded(host),
-                "the agent on " + host.name() + " starts an incompatible version");
+        boolean newHistory = startsNewHistory(host);
+        checker.require(
+                Invariant.HARMLESS_START,
+                (!newHistory && hasCompatibleVersion(host))
+                        || checker.exempt(Exemption.CHANGED_AFTER_PREFLIGHT, wasTamperedAfterPreflight(state)),
+                () -> start + (newHistory ? " without data or with force-new-cluster" : " with an incompatible version"));
+        if (newHistory) {
+            ledger.onHarmfulStart(host);
+        }
+        for (ServingCluster successor : findSuccessors(host)) {
+            boolean visible = successor.hosts().stream()
+                    .anyMatch(peer -> knownHosts(host).contains(peer)
+                            && reaches(host, peer)
+                            && state(inventory.find(peer).orElseThrow()).servingChangedAtNanos
+                                    < lastAwakeNanos(state) - DETECTION_TIME.toNanos());
+            checker.require(
+                    Invariant.HARMLESS_START,
+                    checker.exempt(Exemption.SUCCESSOR_NOT_VISIBLE, !visible),
+                    () -> start + " with data that is foreign to the cluster on " + successor.hosts());
+        }
     }
 
-    private static boolean wasUpgraded(SimulatedHost host) {
+    /**
+     * Returns the other clusters that serve in place of the one in the host's data, which does not serve. They run on the
+     * host of one of its members, or expect a member on this host.
+     */
+    private List<ServingCluster> findSuccessors(SimulatedHost host) {
+        EtcdData data = host.data().orElse(null);
+        List<ServingCluster> clusters = etcd.servingClusters();
+        if (data == null || clusters.stream().anyMatch(cluster -> cluster.data().clusterId().equals(data.clusterId()))) {
+            return List.of();
+        }
+        return clusters.stream()
+                .filter(cluster -> !Collections.disjoint(cluster.hosts(), data.hosts())
+                        || cluster.data().hosts().contains(host.name()))
+                .toList();
+    }
+
+    private static boolean hasCompatibleVersion(SimulatedHost host) {
         return host.data()
+                .filter(data -> data.members().members().size() > 1)
                 .flatMap(EtcdData::clusterVersion)
-                .filter(version -> version.minor() != NodeSettings.DEFAULT_VERSION.minor())
-                .isPresent();
+                .map(version -> host.unit().settings().version().minor() - version.minor())
+                .filter(minorsAhead -> minorsAhead != 0 && minorsAhead != 1)
+                .isEmpty();
     }
 
-    private static boolean isStartHarmful(SimulatedHost host) {
+    private static boolean startsNewHistory(SimulatedHost host) {
         return !host.unit().isStartBlocked()
                 && (host.unit().settings().forceNewCluster() || host.data().isEmpty());
     }
@@ -339,92 +399,122 @@ final class DisasterInvariants {
         if (command == Command.Systemctl.STOP_ETCD || command == Command.Systemctl.RESTART_ETCD) {
             onTampering(host);
         }
-        if (command.isMutating() && warnsOfDataLoss(command)) {
-            lossConfirmed = true;
+        if (command instanceof Command.AcceptRollback accept) {
+            ledger.beforeAcceptRollback(accept.request().acceptLoss());
         }
-        boolean undisturbed = runningCommands++ == 0 && isQuiet();
+        boolean undisturbed = isIdle() && hosts.keySet().stream()
+                .flatMap(other -> unfinished(other).stream())
+                .noneMatch(checkpoint -> checkpoint.kind().changesMembership());
+        boolean startPending = host.unit().isRescueTimerArmed()
+                || (unfinished(host).isPresent() && !isRunning(host, OperationKind.STOP));
+        runningCommands++;
         int eventsBefore = ++eventCount;
         Footprint before = footprint(host);
-        Optional<EtcdData> oldData = host.data();
         return outcome -> {
             runningCommands--;
-            if (undisturbed && eventCount == eventsBefore && (outcome == Outcome.REFUSED || !command.isMutating())) {
-                checkUnchanged(before, footprint(host), command);
-            }
-            if (outcome == Outcome.SUCCEEDED
-                    && command.isMutating()
-                    && command instanceof Command.Operation operation
-                    && eventCount == eventsBefore) {
-                oldData.ifPresent(data -> checkDiscardedData(host, data, operation.request()));
+            if (eventCount != eventsBefore || (outcome != Outcome.REFUSED && command.isMutating())) {
+                stableSinceNanos = scheduler.nanos();
+            } else if (undisturbed && host.isAgentResponsive()) {
+                checkUnchanged(before, footprint(host), startPending, command);
             }
         };
     }
 
-    private static boolean warnsOfDataLoss(Command command) {
-        if (command instanceof Command.Operation operation) {
-            OperationRequest request = operation.request();
-            return request.backup() != null
-                    || GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of())).stream()
-                            .anyMatch(LOSS_GATES::contains);
-        }
-        return command instanceof Command.AcceptRollback;
-    }
-
-    /** Returns whether no agent has unfinished work that could change anything by itself. */
-    private boolean isQuiet() {
-        return hosts.keySet().stream()
-                        .allMatch(host -> host.checkpoints().storedCheckpoint().isEmpty()
-                                && !host.unit().isStopping()
-                                && !host.unit().isRescueTimerArmed()
-                                && (host.isIdle() || inventory.isLost(host.name())))
-                && etcd.committedKeys(SimulatedAgent.KEYS.disruption()).isEmpty()
-                && etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).isEmpty();
+    /** Returns whether all agents are up, and no command, operation or rollout is running. */
+    private boolean isIdle() {
+        return runningCommands == 0
+                && inventory.survivingHosts().stream()
+                        .allMatch(host -> host.isIdle() && !host.unit().isStopping() && !host.isRolloutRunning());
     }
 
     private Footprint footprint(SimulatedHost host) {
-        List<ServingCluster> clusters = etcd.servingClusters();
+        Map<String, List<MemberId>> members = new TreeMap<>();
+        for (ServingCluster cluster : etcd.servingClusters()) {
+            members.put(
+                    cluster.leader() + " in term " + cluster.data().term(),
+                    cluster.data().members().members().stream().map(Member::id).toList());
+        }
         return new Footprint(
                 host.unit().isStopped(),
                 host.unit().hasExitedWithoutRestart(),
                 host.unit().isStartBlocked(),
-                host.data().map(EtcdData::memberId),
-                clusters.size() == 1 && !historyBroken
-                        ? Optional.of(clusters.get(0).data().members().members().stream()
-                                .map(Member::id)
-                                .toList())
-                        : Optional.empty());
+                host.storedData().map(EtcdData::memberId),
+                members);
     }
 
-    /** Checks that a refused command changed nothing. etcd itself may still create data, or gain or lose quorum. */
-    private void checkUnchanged(Footprint before, Footprint after, Command command) {
-        require(
+    /**
+     * Checks that a refused command changed nothing. etcd itself may still create data, or gain or lose quorum.
+     *
+     * @param startPending whether an earlier operation has left a start to crash recovery or to the rescue timer
+     */
+    private void checkUnchanged(Footprint before, Footprint after, boolean startPending, Command command) {
+        checker.require(
+                Invariant.HARMLESS_REFUSAL,
                 // A stop request has no effect on a unit that has already exited.
-                (before.stopped() == after.stopped() || (before.exited() && after.stopped()))
+                (before.stopped() == after.stopped() || (after.stopped() ? before.exited() : startPending))
                         && before.startBlocked() == after.startBlocked()
                         && (before.dataOwner().isEmpty() || before.dataOwner().equals(after.dataOwner()))
-                        && (before.members().isEmpty()
-                                || after.members().isEmpty()
-                                || before.members().equals(after.members())),
-                "the refused " + command + " changed " + before + " to " + after);
+                        && before.membersByLeader().entrySet().stream()
+                                .allMatch(entry -> entry.getValue().equals(after.membersByLeader().getOrDefault(entry.getKey(), entry.getValue()))),
+                () -> "the refused command changed " + before + " to " + after + ": " + command);
     }
 
-    /** Checks that an agent does not move the last copy of lost writes aside without the operator's confirmation. */
-    private void checkDiscardedData(SimulatedHost host, EtcdData oldData, OperationRequest request) {
-        EtcdData newData = host.data().orElse(null);
-        if (newData != null && request.kind().createsNewMember() && !lossConfirmed) {
-            for (AcknowledgedWrite write : clients.missingFrom(newData)) {
-                require(
-                        !oldData.contains(write),
-                        request.kind() + " on " + host.name() + " discards " + write + " without a confirmation");
-            }
+    // The repair
+
+    @Override
+    public void onTranscript(String entry) {
+        checker.note(entry);
+    }
+
+    @Override
+    public void beforeRound() {
+        if (!isIdle()) {
+            stableSinceNanos = scheduler.nanos();
         }
+        checkAssessment();
+        etcd.servingClusters().forEach(ledger::collectEvidence);
+    }
+
+    @Override
+    public boolean onFirstStep(String step, boolean accepted) {
+        boolean quiet = isIdle() && !isWithin(DETECTION_TIME, stableSinceNanos);
+        checker.require(Invariant.FIRST_STEP_ACCEPTED, accepted || !quiet, () -> step);
+        return accepted;
+    }
+
+    @Override
+    public void onRebuild(WriteSet source) {
+        ledger.checkLeastLoss(source);
     }
 
     // Reports
 
+    /** Compares the assessment of a random host with the true state, unless that changes meanwhile. */
+    void checkAssessment() {
+        List<SimulatedHost> candidates = inventory.hosts().stream()
+                .filter(host -> host.isAgentResponsive() && host.isIdle())
+                .toList();
+        if (candidates.isEmpty()) {
+            return;
+        }
+        SimulatedHost host = candidates.get(scheduler.random().nextInt(candidates.size()));
+        long since = stableSinceNanos;
+        int epoch = node(host).epoch();
+        boolean informed = reachesAllHosts(host) && isIdle() && !isWithin(DETECTION_TIME, since);
+        TrueState before = TrueState.of(host, etcd, informed);
+        host.assess().filter(assessment -> since == stableSinceNanos && epoch == node(host).epoch()).ifPresent(assessment -> {
+            List<String> errors = before.findErrors(assessment, ledger.givenUp(host), checker);
+            errors.retainAll(TrueState.of(host, etcd, informed).findErrors(assessment, ledger.givenUp(host), checker));
+            checker.require(
+                    Invariant.TRUE_ASSESSMENT,
+                    errors.isEmpty(),
+                    () -> errors + " is wrong on " + host.name() + ": " + assessment.cause() + "\n" + assessment.uniqueWrites());
+        });
+    }
+
     /** Checks that during a split brain, no host that has the addresses of both clusters reports a healthy state. */
     void checkHealthVerdicts(Shell shell) {
-        if (servingLeaders.size() < 2 || networkFaulty) {
+        if (etcd.servingClusters().size() < 2) {
             return;
         }
         long since = stableSinceNanos;
@@ -433,50 +523,56 @@ final class DisasterInvariants {
             boolean healthy = shell.health(host)
                     .filter(report -> report.verdict() == Verdict.HEALTHY)
                     .isPresent();
-            require(
-                    !healthy || since != stableSinceNanos || countVisibleClusters(host) < 2,
-                    host.name() + " reports healthy while two clusters serve");
+            if (since == stableSinceNanos) {
+                checker.require(
+                        Invariant.SPLIT_REPORTED,
+                        !healthy || isSplitInvisible(host),
+                        () -> host.name() + " reports healthy while two clusters serve");
+            }
         }
     }
 
-    private long countVisibleClusters(SimulatedHost host) {
-        Set<String> knownHosts =
-                new HashSet<>(host.unit().settings().initialPeers().keySet());
-        host.data().ifPresent(data -> data.members().members().forEach(member -> knownHosts.add(member.name())));
-        return etcd.servingClusters().stream()
-                .filter(cluster -> cluster.hosts().stream().anyMatch(knownHosts::contains))
+    private boolean isSplitInvisible(SimulatedHost host) {
+        long visible = etcd.servingClusters().stream()
+                .filter(cluster -> cluster.hosts().stream()
+                        .anyMatch(peer -> knownHosts(host).contains(peer) && etcd.network().isReliable(host.name(), peer)))
                 .count();
+        return checker.exempt(Exemption.SPLIT_NOT_VISIBLE, visible < 2);
+    }
+
+    private static Set<String> knownHosts(SimulatedHost host) {
+        Set<String> names = new HashSet<>(host.unit().settings().initialPeers().keySet());
+        host.data().ifPresent(data -> names.addAll(data.hosts()));
+        return names;
+    }
+
+    /** Returns whether a surviving host has a client write to restore. If not, checks that no agent has deleted any. */
+    boolean canBeRepaired() {
+        ledger.checkStored();
+        return !checker.exempt(
+                Exemption.NOTHING_TO_RESTORE,
+                inventory.survivingHosts().stream()
+                        .flatMap(host -> host.restorableCopies().stream())
+                        .allMatch(copy -> copy.data().writes().isEmpty()));
     }
 
     /** Checks that the cluster reported as healthy really is healthy, with no split brain or unexplained data loss. */
-    void checkRepaired(String transcript) {
-        String suffix = "\nTranscript:\n" + transcript;
+    void checkRepaired() {
         List<ServingCluster> clusters = etcd.servingClusters();
-        require(
-                clusters.stream().anyMatch(this::isHealthy),
-                "a healthy cluster is reported, but there is none" + suffix);
-        for (ServingCluster cluster : clusters) {
-            for (String name : cluster.hosts()) {
-                require(
-                        !isHealthy(cluster)
-                                || countVisibleClusters(inventory.find(name).orElseThrow()) < 2,
-                        "two clusters serve after the repair" + suffix);
-            }
-        }
-        if (!dataDestroyed) {
-            List<EtcdData> copies = inventory.hosts().stream()
-                    .flatMap(host -> host.allCopies().stream())
-                    .map(SimulatedHost.DataCopy::data)
-                    .toList();
-            for (AcknowledgedWrite write : clients.acknowledged()) {
-                require(
-                        historyBroken || copies.stream().anyMatch(data -> data.contains(write)),
-                        "no disk has " + write + " anymore");
-            }
-        }
+        List<String> healthyHosts = clusters.stream()
+                .filter(DisasterInvariants::isHealthy)
+                .flatMap(cluster -> cluster.hosts().stream())
+                .toList();
+        checker.require(Invariant.REPAIRED, !healthyHosts.isEmpty(), () -> "a healthy cluster is reported, but there is none");
+        checker.require(
+                Invariant.REPAIRED,
+                clusters.size() == 1 || healthyHosts.stream().allMatch(name -> isSplitInvisible(inventory.find(name).orElseThrow())),
+                () -> "two clusters serve after the repair");
+        ledger.checkStored();
+        ledger.checkLossReported();
     }
 
-    private boolean isHealthy(ServingCluster cluster) {
+    private static boolean isHealthy(ServingCluster cluster) {
         List<Member> members = cluster.data().members().members();
         return members.stream().map(Member::name).allMatch(cluster.hosts()::contains)
                 && members.stream().noneMatch(Member::learner)

@@ -27,7 +27,7 @@ class DisasterRunnerTest {
         BiConsumer<Scheduler, Statistics> scenario = (scheduler, statistics) -> {
             statistics.record("restart", Outcome.SUCCEEDED);
             statistics.record("event", 2);
-            Checker checker = new Checker(scheduler, statistics);
+            Checker checker = new Checker(scheduler, statistics, () -> "");
             int run = runs.incrementAndGet();
             for (int i = 0; i < 2 && run < 5; i++) {
                 checker.require(

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.protocol.OperationState;
+import java.util.stream.Collectors;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
@@ -66,7 +68,8 @@ final class DisasterSchedule {
     private final List<String> initialNames;
     private final RestartPolicy restartPolicy;
     private final Inventory inventory;
-    private final DisasterInvariants invariants;
+    private final Checker checker;
+private final DisasterInvariants invariants;
     private final Shell shell;
     private final Map<SimulatedHost, SimulatedHost.DiskImage> diskImages = new HashMap<>();
     private final List<SimulatedGuard> guardedJobs = new ArrayList<>();
@@ -86,7 +89,8 @@ final class DisasterSchedule {
                 .toList();
         restartPolicy = pick(List.of(RestartPolicy.values()));
         inventory = new Inventory(SimulatedHost.createCluster(scheduler, etcd, initialNames), this::provision);
-        invariants = new DisasterInvariants(scheduler, etcd, clients, inventory);
+        checker = new Checker(scheduler, statistics, this::describeHosts);
+invariants = new DisasterInvariants(scheduler, etcd, clients, inventory, checker);
         shell = new Shell(scheduler, etcd, this::beforeCommand);
         inventory.hosts().forEach(this::setUp);
         statistics.record("cluster of " + initialNames.size());
@@ -146,7 +150,8 @@ final class DisasterSchedule {
                 default -> inject(pick(faults));
             }
             runForRandomTime();
-            invariants.checkHealthVerdicts(shell);
+terminals.start("assess", invariants::checkAssessment);
+invariants.checkHealthVerdicts(shell);
         }
         endFaults();
         repair();
@@ -210,8 +215,14 @@ final class DisasterSchedule {
     }
 
     private void note(String event) {
-        invariants.note(event);
-    }
+        checker.note(event);
+}
+
+private String describeHosts() {
+return inventory.hosts().stream().map(host -> host.name() + ": " + (host.isPoweredOn() ? etcd.node(host.name()).phase() : "OFF")
++ (etcd.node(host.name()).hasQuorum() ? " with quorum, " : ", ")
++ host.data().map(data -> data + ", lists " + data.hosts()).orElse("no data")).collect(Collectors.joining("\n"));
+}
 
     // Commands
 
@@ -234,7 +245,7 @@ final class DisasterSchedule {
                 ? name(command) + " "
                         + Stream.of(
                                         operation.request().member(),
-                                        operation.request().overrides(),
+                                        operation.request().overrides(), operation.request().acceptLoss(),
                                         operation.request().backup())
                                 .filter(Objects::nonNull)
                                 .toList()
@@ -280,13 +291,18 @@ final class DisasterSchedule {
     private void startOperation(SimulatedHost host, OperationKind kind) {
         boolean justified = random.nextInt(4) != 0;
         SimulatedHost other = randomHost();
+// A consent for the wrong member, or for only some of them, must not count.
+String consent = random.nextInt(4) == 0 ? " --accept-loss " + other.name() : "";
         switch (kind) {
             case RESTART, STOP, START, DEFRAGMENT, LEAVE -> runAsync(host, "etcd-agentctl " + kind.wireName());
             case REBOOT_LOCK -> runAsync(host, "etcd-agentctl reboot-lock acquire");
-            case GUARD -> submitGuardedJob(host, pick(List.of(Job.values())));
-            case RECOVER -> runAfter(justified, Fault.DATA_WIPED, host, host, "etcd-agentctl recover");
+            case GUARD -> {
+Job job = pick(List.of(Job.values()));
+(random.nextBoolean() ? List.of(host) : inventory.reachableHosts()).forEach(target -> submitGuardedJob(target, job));
+}
+            case RECOVER -> runAfter(justified, Fault.DATA_WIPED, host, host, "etcd-agentctl recover" + consent);
             case REMOVE -> runAfter(justified, Fault.HOST_LOST, other, host, "etcd-agentctl remove " + other.name());
-            case REBUILD -> runAfter(justified, Fault.QUORUM_LOST, host, host, "etcd-agentctl rebuild");
+            case REBUILD -> runAfter(justified, Fault.QUORUM_LOST, host, host, "etcd-agentctl rebuild" + consent);
             case CLEAR_ALARM -> runAfter(justified, Fault.NOSPACE, host, host, "etcd-agentctl alarms clear");
             case JOIN -> {
                 String line = "etcd-agentctl join " + host.agentEndpoint()
@@ -360,14 +376,14 @@ final class DisasterSchedule {
             statistics.record(OperationKind.GUARD.wireName(), Outcome.REFUSED);
             return;
         }
-        invariants.onFault(job == Job.REBOOT ? Fault.POWER_CUT : Fault.MANUAL_STOP, host);
-        if (host.checkpoints()
-                .storedCheckpoint()
-                .filter(checkpoint -> checkpoint.kind() == OperationKind.GUARD && checkpoint.phase() == Phase.HOOK)
-                .isPresent()) {
+        boolean recorded = host.checkpoints().storedCheckpoint()
+.filter(checkpoint -> checkpoint.kind() == OperationKind.GUARD || checkpoint.kind() == OperationKind.REBOOT_LOCK)
+.filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.HOOK).isPresent();
+invariants.beforeGuardedStop(host, recorded);
+if (recorded) {
             statistics.record(OperationKind.GUARD.wireName(), Outcome.SUCCEEDED);
         } else {
-            statistics.record("guard: exempt job or reboot");
+            statistics.record("guard: job without the lock");
         }
     }
 
@@ -414,7 +430,12 @@ final class DisasterSchedule {
     private void inject(Fault fault, SimulatedHost host) {
         note(fault + " on " + host.name());
         statistics.record(fault.toString());
-        invariants.onFault(fault, host);
+if (fault == Fault.DATA_WIPED) {
+invariants.onFault(Fault.MANUAL_STOP, host);
+host.unit().stopManually();
+scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
+}
+invariants.onFault(fault, host);
         switch (fault) {
             case AGENT_CRASH -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(6)));
             case AGENT_RESTART -> host.restartAgent();
@@ -437,14 +458,8 @@ final class DisasterSchedule {
             case LEASE_EXPIRY ->
                 etcd.leases().stream().skip(random.nextInt(4)).findFirst().ifPresent(etcd::expire);
             case SYSTEMCTL_FAILURE -> host.unit().failNextCalls(1 + random.nextInt(3));
-            case DATA_DELETED -> host.wipeData();
-            case DATA_WIPED -> {
-                host.unit().stopManually();
-                scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
-                invariants.onFault(fault, host);
-                host.wipeData();
-            }
-            case DISK_WIPED -> {
+            case DATA_DELETED, DATA_WIPED -> host.wipeData();
+case DISK_WIPED -> {
                 inventory.recordDiskReplacement(host, terminals.now());
                 host.wipeDisk();
             }
@@ -496,7 +511,8 @@ final class DisasterSchedule {
         note("the faults end");
         terminals.kill();
         guardedJobs.forEach(SimulatedGuard::abandon);
-        etcd.setLossRate(0);
+        invariants.beforeFaultsEnd();
+etcd.setLossRate(0);
         etcd.healPartitions();
         for (SimulatedHost host : inventory.hosts()) {
             etcd.setAccess(host.name(), ClientAccess.GRANTED);
@@ -505,7 +521,7 @@ final class DisasterSchedule {
             host.freeDisk();
             host.repairSettings();
         }
-        invariants.onFaultsEnded();
+        
         scheduler.waitUntil(
                 () -> inventory.hosts().stream()
                         .allMatch(host -> host.isAgentResponsive() || inventory.isLost(host.name())),
@@ -514,12 +530,12 @@ final class DisasterSchedule {
     }
 
     private void repair() {
-        if (!hasCopyOfData()) {
+        if (!invariants.canBeRepaired()) {
             statistics.record("end: no copy of the data is left");
             return;
         }
         scheduler.newProcess("deployment").start("upgrade", this::alignVersions);
-        SimulatedOperator operator = new SimulatedOperator(scheduler, inventory, shell);
+        SimulatedOperator operator = new SimulatedOperator(scheduler, inventory, shell, invariants);
         try {
             operator.repair();
             if (inventory.hasLostHost() && random.nextInt(3) == 0) {
@@ -531,9 +547,9 @@ final class DisasterSchedule {
                 operator.repair();
             }
         } catch (RepairFailedException e) {
-            throw invariants.violation("the repair failed: " + e.getMessage());
+            checker.require(Invariant.REPAIRED, false, e::reason);
         }
-        invariants.checkRepaired(operator.transcript());
+        invariants.checkRepaired();
         statistics.record(operator.changes() == 0 ? "end: healthy without a command" : "end: healthy after the advice");
     }
 
@@ -560,32 +576,15 @@ final class DisasterSchedule {
 
     private void restartWithVersion(String name, EtcdVersion version) {
         SimulatedHost host = inventory.find(name).orElseThrow();
-        if (!runningVersion(name).equals(version) && !isRolloutRunning(host)) {
+        if (!runningVersion(name).equals(version) && !host.isRolloutRunning()) {
             host.installVersion(version);
             Shell.Output output = shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
             // A changed peer URL blocks the restart, although the cluster is healthy.
             output.steps().stream()
                     .map(NextStep::command)
-                    .filter(UPDATE_PEER_URL_COMMAND::equals)
+                    .filter(command -> command != null && command.startsWith(UPDATE_PEER_URL_COMMAND))
                     .findFirst()
                     .ifPresent(command -> shell.run(host, command));
         }
-    }
-
-    private static boolean isRolloutRunning(SimulatedHost host) {
-        return host.agent()
-                .flatMap(agent -> agent.rollouts().active())
-                .filter(rollout -> !rollout.isIdle())
-                .isPresent();
-    }
-
-    /** Returns whether a surviving host has a data directory or a backup that contains a client write. */
-    private boolean hasCopyOfData() {
-        return inventory.hosts().stream()
-                .filter(host -> !inventory.isLost(host.name()))
-                .flatMap(host -> host.allCopies().stream())
-                .filter(copy -> clients.acknowledged().stream().anyMatch(copy.data()::contains))
-                .anyMatch(copy -> copy.path().startsWith(SimulatedDisk.DATA_DIRECTORY + "/member/")
-                        || copy.path().startsWith(SimulatedDisk.BACKUP_DIRECTORY));
     }
 }

@@ -57,7 +57,12 @@ record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEntry log,
         return new MemberList(clusterId, membership().members());
     }
 
-    List<MemberId> removedMembers() {
+    /** Returns the hosts of the members, including the unstarted ones. */
+List<String> hosts() {
+return membership().members().stream().map(member -> member.peerUrls().get(0).getHost()).toList();
+}
+
+List<MemberId> removedMembers() {
         return membership().removed();
     }
 

@@ -51,7 +51,8 @@ final class EtcdNode {
     private Configuration next;
     private Configuration current;
     private Consumer<EtcdExit> exitListener = exit -> {};
-    private ProcessLog log;
+    private Runnable removalListener = () -> {};
+private ProcessLog log;
     private Phase phase = Phase.DOWN;
     private int epoch;
     private int startCount;
@@ -100,7 +101,16 @@ final class EtcdNode {
         exitListener = listener;
     }
 
-    /** Starts etcd unless it is running. It becomes ready or exits after a random delay. */
+    /** Sets an action that runs just before the cluster commits the removal of this running member. */
+void beforeRemoval(Runnable listener) {
+removalListener = listener;
+}
+
+void announceRemoval() {
+removalListener.run();
+}
+
+/** Starts etcd unless it is running. It becomes ready or exits after a random delay. */
     void start() {
         if (phase == Phase.DOWN) {
             beginInvocation();

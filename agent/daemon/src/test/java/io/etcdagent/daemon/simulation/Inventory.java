@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.etcd.Member;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -49,7 +50,11 @@ final class Inventory {
         return hosts.stream().filter(host -> host.name().equals(name)).findFirst();
     }
 
-    boolean isLost(String name) {
+    SimulatedHost hostOf(Member member) {
+return find(member.peerUrls().get(0).getHost()).orElseThrow();
+}
+
+boolean isLost(String name) {
         return lostHosts.contains(name);
     }
 

@@ -9,7 +9,10 @@ import io.etcdagent.protocol.ShellWords;
 import java.util.List;
 import java.util.Optional;
 
-/** Builds the retry command that etcd-agentctl prints after a refusal, by appending the gates' retry options. */
+/**
+ * Builds the retry command after a refusal. It appends the gates' retry options, as etcd-agentctl does, and the names and
+ * the reason that the operator types.
+ */
 public final class RetryNextSteps {
 
     private RetryNextSteps() {}
@@ -19,7 +22,13 @@ public final class RetryNextSteps {
         StringBuilder command = new StringBuilder(line);
         Optional<Condition> condition = Optional.empty();
         for (GateView gate : gates) {
-            RetryOption retry = gate.retryWith();
+            List<String> loss = gate.loss();
+if (!gate.passed() && loss != null) {
+command.append(" --accept-loss ").append(String.join(",", loss));
+condition = Optional.of(Condition.LOSS_ACCEPTED);
+continue;
+}
+RetryOption retry = gate.retryWith();
             if (retry == null) {
                 if (!gate.passed()) {
                     return Optional.empty();
@@ -36,7 +45,7 @@ public final class RetryNextSteps {
                 condition = Optional.of(gate.is(GateId.HOST_LOST) ? Condition.HOST_LOST : Condition.LOSS_ACCEPTED);
             }
         }
-        if (condition.isPresent() && !line.contains("--reason")) {
+        if (command.indexOf(RetryOption.OVERRIDE) >= 0 && !line.contains("--reason")) {
             command.append(" --reason 'confirmed by the operator'");
         }
         NextStep step = new NextStep("To proceed", command.toString());

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
+import java.util.regex.Pattern;
+import java.util.regex.Matcher;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -23,7 +25,6 @@ import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
@@ -40,7 +41,8 @@ import java.util.stream.Collectors;
 final class Shell {
 
     private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Pattern FIRST_ENDPOINT = Pattern.compile("ETCDCTL_ENDPOINTS=([^, ]+)");
+private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration AGENT_RESTART_TIME = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
@@ -51,8 +53,13 @@ final class Shell {
      * The output of a command.
      *
      * @param summary the text for the transcript; not used for decisions
+     * @param asksForConsent whether the command was refused only for lack of the operator's word, which the last step adds
      */
-    record Output(Outcome outcome, String summary, List<NextStep> steps) {
+record Output(Outcome outcome, String summary, List<NextStep> steps, boolean asksForConsent) {
+
+private Output(Outcome outcome, String summary, List<NextStep> steps) {
+this(outcome, summary, steps, false);
+}
 
         private static Output succeeded(String summary, List<NextStep> steps) {
             return new Output(Outcome.SUCCEEDED, summary, steps);
@@ -87,7 +94,11 @@ final class Shell {
         this.listener = listener;
     }
 
-    /** Runs a command line, answers its prompts, and returns the output of its last command. */
+    SimulatedEtcd etcd() {
+return etcd;
+}
+
+/** Runs a command line, answers its prompts, and returns the output of its last command. */
     Output run(SimulatedHost host, String line) {
         scheduler.record(host.name(), "$", line);
         Output output = Output.succeeded("", List.of());
@@ -154,14 +165,13 @@ final class Shell {
         List<NextStep> steps = new ArrayList<>();
         causes.forEach(gate -> steps.addAll(gate.next()));
         steps.addAll(notice.next());
-        if (outcome == Outcome.REFUSED && !causes.isEmpty()) {
-            RetryNextSteps.find(line, gates).ifPresent(steps::add);
-        }
+        Optional<NextStep> retry = outcome == Outcome.REFUSED && !causes.isEmpty() ? RetryNextSteps.find(line, gates) : Optional.empty();
+retry.ifPresent(steps::add);
         String summary = notice.summary() + " " + String.join(" ", notice.details())
                 + causes.stream()
                         .map(gate -> " [" + gate.name() + ": " + gate.evidence() + "]")
                         .collect(Collectors.joining());
-        return new Output(outcome, summary, steps);
+        return new Output(outcome, summary, steps, retry.isPresent() && causes.stream().allMatch(gate -> gate.is(GateId.LOSS_ACCEPTED) || gate.is(GateId.HOST_LOST)));
     }
 
     private static <T> T call(SimulatedHost host, SimulatedHost.ApiCall<T> call)
@@ -187,9 +197,7 @@ final class Shell {
                 DiagnosisReport diagnosis = call(host, api -> api.health().diagnosis());
                 yield Output.succeeded(
                         diagnosis.findings().stream().map(FindingView::id).toList() + " " + diagnosis.summary(),
-                        diagnosis.findings().stream()
-                                .flatMap(finding -> finding.nextSteps().stream())
-                                .toList());
+                        diagnosis.next());
             }
             case GATES ->
                 format(
@@ -208,7 +216,7 @@ final class Shell {
         };
     }
 
-    /** Shows the plan and confirms it. A rebuild is confirmed with the cluster token or ID that the plan shows. */
+    /** Shows the plan and confirms it.  */
     private Output runIfConfirmed(SimulatedHost host, String line, OperationRequest request)
             throws ApiException, RequestRefusedException, AgentUnreachableException {
         OperationView plan = runOperation(host, request.withDryRun(true));
@@ -218,28 +226,13 @@ final class Shell {
                     .onOutcome(output.outcome());
             return output;
         }
-        String cluster = plan.gates().stream()
-                .filter(gate -> gate.is(GateId.CONFIRMED))
-                .findFirst()
-                .map(GateView::retryWith)
-                .map(GateView.RetryOption::value)
-                .orElse(plan.targetCluster());
-        return run(host, line, new Command.Operation(request.withCluster(cluster), false));
+        return run(host, line, new Command.Operation(request.withCluster(plan.targetCluster()), false));
     }
 
     private Output execute(SimulatedHost host, String line, Command command)
             throws ApiException, RequestRefusedException, EtcdException, AgentUnreachableException {
         if (command instanceof Command.Operation operation) {
-            OperationView result = runOperation(host, operation.request());
-            if (operation.request().dryRun()
-                    && result.kind() == OperationKind.REBUILD
-                    && result.state() == OperationState.SUCCEEDED) {
-                return Output.succeeded(
-                        result.message(),
-                        RetryNextSteps.find(line.replace(" --dry-run", ""), result.gates()).stream()
-                                .toList());
-            }
-            return format(line, result);
+            return format(line, runOperation(host, operation.request()));
         }
         if (command instanceof Command.AcceptRollback accept) {
             AcceptedRollback result = call(
@@ -248,7 +241,7 @@ final class Shell {
                             .accept(
                                     OPERATOR.name(),
                                     accept.request().reason(),
-                                    accept.request().force()));
+                                    accept.request().acceptLoss()));
             return Output.succeeded("Accepted.", result.next());
         }
         if (command instanceof Command.Backup) {
@@ -259,14 +252,14 @@ final class Shell {
         } else if (command instanceof Command.Cancel cancel) {
             call(host, api -> api.operations().cancel(cancel.operation(), OPERATOR));
         } else if (command instanceof Command.RemoveMember remove) {
-            etcdctl(host).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
+            etcdctl(host, line).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
         } else if (command instanceof Command.Defragment defragment) {
             connect(host, defragment.endpoint()).defragment(FOLLOW_TIMEOUT);
         } else if (command instanceof Command.UpdateMember update) {
-            etcdctl(host)
+            etcdctl(host, line)
                     .updateMember(MemberId.parse(update.id()), List.of(URI.create(update.peerUrl())), CALL_TIMEOUT);
         } else if (command instanceof Command.PromoteMember promote) {
-            etcdctl(host).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
+            etcdctl(host, line).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
         } else {
             systemctl(host, (Systemctl) command);
         }
@@ -329,8 +322,12 @@ final class Shell {
         return new Output(succeeded ? Outcome.SUCCEEDED : Outcome.FAILED, String.valueOf(task), List.of());
     }
 
-    /** Connects to a member of the cluster that the host's agent reports as healthy, or else to the local one. */
-    private EtcdConnection etcdctl(SimulatedHost host) {
+    /** Connects to the endpoint in the line, to a member that the host's agent reports as healthy, or else to the local one. */
+    private EtcdConnection etcdctl(SimulatedHost host, String line) {
+Matcher printed = FIRST_ENDPOINT.matcher(line);
+if (printed.find()) {
+return connect(host, printed.group(1));
+}
         String endpoint = health(host).stream()
                 .flatMap(report -> report.members().stream())
                 .filter(member -> member.verdict() == HealthReport.MemberVerdict.HEALTHY && !member.learner())

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.AgentServices;
 import io.etcdagent.daemon.ClusterServices;
 import io.etcdagent.daemon.LocalHost;
@@ -112,4 +113,8 @@ final class SimulatedAgent {
     Rollouts rollouts() {
         return services.core().rollouts();
     }
+
+Assessment assess() {
+return services.assess();
+}
 }

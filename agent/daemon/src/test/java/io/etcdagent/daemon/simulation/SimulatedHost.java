@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
+import java.util.Set;
+import io.etcdagent.daemon.assessment.Assessment;
+import java.util.HashSet;
 import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.etcd.MemberId;
 import java.nio.charset.StandardCharsets;
@@ -87,7 +90,10 @@ final class SimulatedHost {
     /** Incremented whenever the power fails, so that a reboot does not power on a host that was turned off meanwhile. */
     private int powerCutCount;
 
-    private Optional<MemberId> rolledBackMember = Optional.empty();
+    
+/** The members whose data a fault has deleted or rolled back. */
+private final Set<MemberId> rolledBackMembers = new HashSet<>();
+
     private int pendingRequests;
 
     private boolean losesCheckpointOnReboot;
@@ -215,9 +221,9 @@ final class SimulatedHost {
         return unit.storedData();
     }
 
-    /** Returns whether the member's data was rolled back, even if it has caught up since. */
+    /** Returns whether the member's data was rolled back or deleted, even if it has caught up since. */
     boolean wasRolledBack() {
-        return rolledBackMember.isPresent() && rolledBackMember.equals(data().map(EtcdData::memberId));
+        return data().map(EtcdData::memberId).filter(rolledBackMembers::contains).isPresent();
     }
 
     /** Returns the high-water marks in the agent's state directory. */
@@ -406,7 +412,8 @@ final class SimulatedHost {
     /** Deletes etcd's data directory. A running etcd continues with its open files. */
     void wipeData() {
         scheduler.record("the data directory of " + name + " is deleted");
-        disk.delete(SimulatedDisk.DATA_VOLUME, "default");
+        data().map(EtcdData::memberId).ifPresent(rolledBackMembers::add);
+disk.delete(SimulatedDisk.DATA_VOLUME, "default");
     }
 
     /** Reinstalls the host with the same settings, which loses etcd's data, the agent's state and all backups. */
@@ -430,7 +437,7 @@ final class SimulatedHost {
             scheduler.record("the disks of " + name + " are rolled back");
             disk.volume(Area.STATE).restore(image.state());
             disk.volume(Area.DATA).restore(image.data());
-            rolledBackMember = data().map(EtcdData::memberId);
+            data().map(EtcdData::memberId).ifPresent(rolledBackMembers::add);
         });
     }
 
@@ -439,7 +446,7 @@ final class SimulatedHost {
         rebootAfter(() -> {
             scheduler.record("the data volume of " + name + " is rolled back");
             disk.volume(Area.DATA).restore(image.data());
-            rolledBackMember = data().map(EtcdData::memberId);
+            data().map(EtcdData::memberId).ifPresent(rolledBackMembers::add);
         });
     }
 
@@ -560,7 +567,16 @@ final class SimulatedHost {
         }
     }
 
-    interface Request {
+    /** Returns the assessment that {@code diagnose} is based on, or empty if the agent does not respond. */
+Optional<Assessment> assess() {
+try {
+return call(api -> agent.orElseThrow().assess());
+} catch (ApiException | RequestRefusedException e) {
+throw new IllegalStateException("an assessment must not fail", e);
+}
+}
+
+interface Request {
         void execute(SimulatedAgent agent) throws RequestRefusedException;
     }
 
@@ -603,7 +619,11 @@ final class SimulatedHost {
                         .isPresent();
     }
 
-    void cancel() {
+    boolean isRolloutRunning() {
+return agent.flatMap(current -> current.rollouts().active()).filter(rollout -> !rollout.isIdle()).isPresent();
+}
+
+void cancel() {
         send("cancel", target -> {
             Optional<OperationView> operation = target.operations().current();
             if (operation.isPresent()) {

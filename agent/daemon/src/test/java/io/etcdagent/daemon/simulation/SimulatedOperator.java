@@ -1,9 +1,13 @@
 package io.etcdagent.daemon.simulation;
 
+import java.net.URI;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import java.util.stream.Collectors;
+import java.util.Objects;
 import io.etcdagent.daemon.simulation.Shell.Output;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Verdict;
@@ -24,11 +28,11 @@ import java.util.stream.Stream;
 
 /**
  * A simulated operator that runs {@code health} on every host, and then runs only the suggested commands, verbatim and
- * on the specified hosts. It has no etcd-specific logic and ignores the description of each step.
+ * on the specified hosts. It ignores the description of each step.
  *
- * <p>It follows the latest output first, and starts over with {@code health} after each change. It waits before it
- * confirms that the quorum is lost, waits again before it accepts a loss of writes, and never takes an optional step.
- * Once it has stopped etcd for such a procedure, it completes that procedure first.
+ * <p>It takes a conditional step only if the condition is true in the simulated world, never takes an optional one, and
+ * starts over with {@code health} after each change. It waits before it accepts a loss, then takes the step that keeps
+ * the most writes, and types the names that the refusal asks for. In a split, it chooses one cluster and sticks to it.
  */
 final class SimulatedOperator {
 
@@ -48,10 +52,7 @@ final class SimulatedOperator {
     private static final Duration CHANGE_DELAY = Duration.ofSeconds(6);
     private static final int MAX_CHANGES = 25;
     private static final int LOSS_COST = 2;
-    private static final int BACKUP_COST = 10;
-
-    /** Ranks the rest of a procedure that the operator has already begun before all other steps, without a pause. */
-    private static final int CONFIRMED_DISCOUNT = 100;
+    
 
     /** How many times a command may take effect in the same cluster state. Timing can cause legitimate repeats. */
     private static final int MAX_REPETITIONS = 3;
@@ -60,34 +61,56 @@ final class SimulatedOperator {
     static final class RepairFailedException extends Exception {
         private static final long serialVersionUID = 1;
 
-        private RepairFailedException(String message) {
-            super(message);
-        }
-    }
+        private final String reason;
+
+private RepairFailedException(String reason, String transcript) {
+super(reason + "\nTranscript:\n" + transcript);
+this.reason = reason;
+}
+
+String reason() {
+return reason;
+}
+}
+
+/** Checks the advice that the operator follows. */
+interface Observer {
+default void onTranscript(String entry) {}
+
+default void beforeRound() {}
+
+/**
+ * Called after a command that a plan suggests first.
+ *
+ * @param accepted false if the command was refused without asking for consent
+ * @return false to make the operator wait and ask again, instead of trying other steps
+ */
+default boolean onFirstStep(String step, boolean accepted) {
+return true;
+}
+
+default void onRebuild(WriteSet source) {}
+}
 
     /**
      * A command to run on a host.
      *
      * @param host empty for a new host
-     * @param cost the sort key, lowest first; also the number of pauses before the task runs, capped at {@link
-     *     #LOSS_COST}
-     * @param source the list of steps that the task came from
+     * @param cost the number of pauses before the task runs
+     * @param first whether the command is the action of a plan rather than an alternative
      */
-    private record Task(
-            Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, List<NextStep> source) {
+    private record Task(Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, boolean first) {
         String key() {
             return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
-        }
-
-        /** Returns the task without its delay, for a list whose condition the operator has already confirmed. */
-        Task confirmed() {
-            return new Task(host, line, condition, cost - CONFIRMED_DISCOUNT, source);
         }
     }
 
     private final Scheduler scheduler;
     private final Inventory inventory;
     private final Shell shell;
+private final SimulatedEtcd etcd;
+private final Observer observer;
+private final Map<String, String> lastOutputs = new HashMap<>();
     private final List<String> transcript = new ArrayList<>();
     private final Map<String, Integer> repetitionCounts = new HashMap<>();
     private final Map<SimulatedHost, HealthReport> reports = new LinkedHashMap<>();
@@ -95,7 +118,16 @@ final class SimulatedOperator {
     private Optional<SimulatedHost> newHost = Optional.empty();
     private int changes;
 
-    SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell) {
+/** The data of the cluster that the operator has decided to keep in a split, at the time of that decision. */
+private Optional<EtcdData> chosenData = Optional.empty();
+
+SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell) {
+this(scheduler, inventory, shell, new Observer() {});
+}
+
+SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell, Observer observer) {
+this.etcd = shell.etcd();
+this.observer = observer;
         this.scheduler = scheduler;
         this.inventory = inventory;
         this.shell = shell;
@@ -105,7 +137,8 @@ final class SimulatedOperator {
     void repair() throws RepairFailedException {
         int pauses = 0;
         while (true) {
-            boolean complete = checkHealth();
+            observer.beforeRound();
+boolean complete = checkHealth();
             Progress progress = followSteps(pauses);
             if (progress == Progress.CHANGED) {
                 pauses = 0;
@@ -133,10 +166,6 @@ final class SimulatedOperator {
         return changes;
     }
 
-    String transcript() {
-        return String.join("\n", transcript);
-    }
-
     /** Runs {@code health} on all hosts in a random order, and returns whether each host that is not lost has responded. */
     private boolean checkHealth() {
         List<SimulatedHost> hosts = new ArrayList<>(inventory.reachableHosts());
@@ -148,7 +177,7 @@ final class SimulatedOperator {
                 log(host.name() + "$ etcd-agentctl health", Shell.summarize(report), report.next());
             });
         }
-        reports.forEach((host, report) -> tasks.addAll(toTasks(host, report.next(), 0)));
+        reports.forEach((host, report) -> tasks.addAll(0, toTasks(host, report.next(), true)));
         return List.copyOf(inventory.hosts()).stream()
                 .allMatch(host -> reports.containsKey(host) || inventory.isLost(host.name()));
     }
@@ -178,48 +207,109 @@ final class SimulatedOperator {
         reports.keySet().forEach(host -> attempted.add(host.name() + "$ etcd-agentctl health"));
         Progress progress = Progress.NOTHING_TO_DO;
         while (!tasks.isEmpty()) {
-            Task task = Collections.min(tasks, Comparator.comparingInt(Task::cost));
+            Task task = Collections.min(tasks, Comparator.comparingInt(Task::cost)
+                    .thenComparingInt(next -> next.cost() < LOSS_COST ? 0 : -keptWrites(next).size()));
             tasks.remove(task);
             if (!isConfirmed(task) || !attempted.add(task.key())) {
                 continue;
             }
-            if (Math.min(task.cost(), LOSS_COST) > pauses) {
+            if (task.cost() > pauses) {
                 progress = Progress.BLOCKED;
                 continue;
             }
-            Optional<SimulatedHost> host = task.host().or(this::newHost).filter(SimulatedHost::isPoweredOn);
-            if (host.isEmpty()) {
+            SimulatedHost host = task.host().or(this::newHost).filter(SimulatedHost::isPoweredOn).orElse(null);
+            if (host == null) {
                 continue;
             }
-            Output output = shell.run(host.get(), task.line());
-            log(host.get().name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
-            List<Command> commands = commands(task);
-            boolean mutating = commands.stream().anyMatch(Command::isMutating);
+            Output output = run(host, task);
+            boolean mutating = commands(task).stream().anyMatch(Command::isMutating);
+            boolean accepted = output.outcome() != Outcome.REFUSED || output.asksForConsent();
+            if (mutating && task.first() && !observer.onFirstStep(task.key() + ": " + output.summary(), accepted)
+                    && pauses < PAUSES_WITHOUT_LOST_HOST) {
+                tasks.clear();
+                return Progress.BLOCKED;
+            }
             if (mutating && output.outcome() != Outcome.REFUSED && output.outcome() != Outcome.FAILED) {
                 recordChange(task);
-                // systemctl prints nothing, so the operator continues with the list that the command came from.
-                List<Task> remaining = commands.get(commands.size() - 1) instanceof Command.Systemctl
-                        ? tasks.stream()
-                                .takeWhile(next -> next.source().equals(task.source())
-                                        && next.condition().equals(task.condition())
-                                        && task.condition().isPresent())
-                                // Several hosts may have printed the same list.
-                                .takeWhile(next -> !next.equals(task))
-                                .map(Task::confirmed)
-                                .toList()
-                        : toTasks(host.get(), output.steps(), 0);
                 tasks.clear();
-                tasks.addAll(remaining);
+                tasks.addAll(toTasks(host, output.steps(), false));
                 return Progress.CHANGED;
             }
             progress = mutating ? Progress.BLOCKED : progress;
-            tasks.addAll(
-                    0,
-                    toTasks(host.get(), output.steps(), task.cost()).stream()
-                            .map(next -> task.cost() < 0 && next.condition().isPresent() ? next.confirmed() : next)
-                            .toList());
+            tasks.addAll(0, toTasks(host, output.steps(), commands(task).contains(Command.Report.DIAGNOSE)));
+if (output.asksForConsent()) {
+tasks.addAll(0, toTasks(host, List.of(output.steps().get(output.steps().size() - 1)), task.first()));
+}
         }
         return progress;
+    }
+
+    private Output run(SimulatedHost host, Task task) {
+        Optional<WriteSet> source = request(task, OperationKind.REBUILD).map(request -> keptWrites(task));
+        Output output = shell.run(host, task.line());
+        log(host.name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
+        source.filter(writes -> output.outcome() == Outcome.SUCCEEDED).ifPresent(observer::onRebuild);
+        return output;
+    }
+
+    private static Optional<OperationRequest> request(Task task, OperationKind kind) {
+        return commands(task).get(0) instanceof Command.Operation operation && operation.request().kind() == kind
+                ? Optional.of(operation.request())
+                : Optional.empty();
+    }
+
+    /** Returns the writes that the cluster would have after the task. A real operator compares the revisions. */
+    private WriteSet keptWrites(Task task) {
+        OperationRequest rebuild = request(task, OperationKind.REBUILD).orElse(null);
+        if (rebuild == null) {
+            return WriteSet.of(joinedCluster(task).or(this::chosenCluster).map(ServingCluster::data));
+        }
+        String source = Objects.requireNonNullElse(rebuild.backup(), SimulatedDisk.DATA_DIRECTORY);
+        return WriteSet.union(task.host().orElseThrow().restorableCopies().stream()
+                .filter(copy -> copy.path().contains(source))
+                .map(copy -> copy.data().writes()));
+    }
+
+    private Optional<ServingCluster> joinedCluster(Task task) {
+        return request(task, OperationKind.JOIN)
+                .map(OperationRequest::endpoint)
+                .flatMap(endpoint -> etcd.servingClusters().stream()
+                        .filter(cluster -> cluster.hosts().contains(URI.create(endpoint).getHost()))
+                        .findFirst());
+    }
+
+    /** Returns the cluster to keep: the one chosen before while it serves, or else the one with the most writes. */
+    private Optional<ServingCluster> chosenCluster() {
+        List<ServingCluster> clusters = etcd.servingClusters();
+        Optional<ServingCluster> chosen = clusters.stream()
+                .filter(cluster -> chosenData
+                        .filter(data -> data.clusterId().equals(cluster.data().clusterId()) && data.log().isPrefixOf(cluster.data().log()))
+                        .isPresent())
+                .findFirst()
+                .or(() -> clusters.stream().max(Comparator.comparingInt(cluster -> cluster.data().writes().size())));
+        if (clusters.size() > 1) {
+            chosenData = chosen.map(ServingCluster::data);
+        }
+        return chosen;
+    }
+
+    /** Returns whether the host's cluster has no quorum, and would have none if all its intact voters were started. */
+    private boolean isQuorumLost(SimulatedHost host) {
+        EtcdData data = host.data().orElse(null);
+        if (data == null) {
+            return etcd.servingClusters().stream().noneMatch(cluster -> cluster.data().hosts().contains(host.name()));
+        }
+        List<EtcdNode> intact = inventory.survivingHosts().stream()
+                .filter(peer -> !peer.wasRolledBack() && !peer.unit().isStartBlocked())
+                .filter(peer -> peer.data()
+                        .filter(copy -> copy.clusterId().equals(data.clusterId())
+                                && copy.membership().equals(data.membership())
+                                && data.membership().isVoter(copy.memberId()))
+                        .isPresent())
+                .map(peer -> etcd.node(peer.name()))
+                .toList();
+        return intact.stream().noneMatch(EtcdNode::hasQuorum)
+                && (intact.size() < data.members().quorum() || intact.stream().allMatch(EtcdNode::isListening));
     }
 
     private static List<Command> commands(Task task) {
@@ -261,24 +351,16 @@ final class SimulatedOperator {
         return task.condition()
                 .map(condition -> switch (condition) {
                     case HOST_LOST -> isSubjectLost(task);
-                    case QUORUM_LOST ->
-                        reports.values().stream()
-                                .anyMatch(report -> report.cluster().verdict() == Verdict.UNAVAILABLE);
-                    case LOSS_ACCEPTED -> true;
+                    case QUORUM_LOST -> isQuorumLost(task.host().orElseThrow());
+case LOSS_ACCEPTED -> joinedCluster(task).isEmpty() || joinedCluster(task).equals(chosenCluster());
                     case OTHER -> false;
                 })
                 .orElse(true);
     }
 
-    /** A host counts as reinstalled if its disk was replaced and its agent has not identified a member since. */
+    /** A host counts as reinstalled if its disk was replaced and its etcd does not serve. */
     private boolean isLostOrReinstalled(String name) {
-        return inventory.isLost(name)
-                || (inventory.wasDiskReplaced(name)
-                        && inventory
-                                .find(name)
-                                .map(reports::get)
-                                .filter(report -> report.node().memberId() == null)
-                                .isPresent());
+        return inventory.isLost(name) || (inventory.wasDiskReplaced(name) && !etcd.node(name).hasQuorum());
     }
 
     /** Returns whether the host of the member or operation named in the command is lost. */
@@ -292,38 +374,24 @@ final class SimulatedOperator {
                             && (inventory.isLost(record.host())
                                     || inventory.wasDiskReplacedSince(record.host(), Instant.parse(record.since()))));
         }
-        if (command instanceof Command.Operation operation) {
-            String subject = operation.request().member();
-            return reports.values().stream()
-                    .flatMap(report -> report.members().stream())
-                    .filter(member ->
-                            member.id().equals(subject) || member.name().equals(subject))
-                    .map(MemberHealth::name)
-                    .anyMatch(this::isLostOrReinstalled);
-        }
-        return inventory.hasLostHost();
+        String subject = command instanceof Command.RemoveMember remove ? remove.id() : ((Command.Operation) command).request().member();
+return etcd.servingClusters().stream().flatMap(cluster -> cluster.data().members().members().stream())
+.filter(member -> member.id().hex().equals(subject) || member.name().equals(subject))
+.anyMatch(member -> isLostOrReinstalled(inventory.hostOf(member).name()));
     }
 
-    private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps, int minCost) {
+    private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps,  boolean isPlan) {
         List<Task> result = new ArrayList<>();
         for (NextStep step : steps) {
             String line = step.command();
             if (line != null && step.condition() != Condition.OTHER) {
                 Optional<Condition> condition = Optional.ofNullable(step.condition());
-                int cost = Math.max(minCost, cost(line, condition));
-                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost, steps)));
+                int cost = condition.map(value -> value == Condition.HOST_LOST ? 1 : LOSS_COST).orElse(0);
+boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
+                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost, first)));
             }
         }
         return result;
-    }
-
-    /** Ranks a step. Among steps that lose writes, fewer overrides are preferred, and restoring a backup comes last. */
-    private static int cost(String line, Optional<Condition> condition) {
-        if (condition.equals(Optional.of(Condition.LOSS_ACCEPTED))) {
-            int overrides = line.split("--override", -1).length - 1;
-            return LOSS_COST + overrides + (line.contains("--backup") ? BACKUP_COST : 0);
-        }
-        return condition.equals(Optional.of(Condition.QUORUM_LOST)) ? 1 : 0;
     }
 
     private List<Optional<SimulatedHost>> targets(SimulatedHost origin, NextStep step) {
@@ -354,18 +422,21 @@ final class SimulatedOperator {
 
     private void log(String action) {
         transcript.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, action));
+observer.onTranscript(action);
     }
 
+    /** Adds a command to the transcript, unless its output is the same as before. */
     private void log(String command, String output, List<NextStep> steps) {
-        log(command);
-        if (!output.strip().equals(Outcome.SUCCEEDED.toString())) {
-            transcript.add("             " + output);
+        String text = output + steps.stream()
+                .map(step -> "\n               " + (step.condition() == null ? "" : "[" + step.condition() + "] ") + step.text())
+                .distinct()
+                .collect(Collectors.joining());
+        if (!text.equals(lastOutputs.put(command, text))) {
+            log(command + "\n             " + text);
         }
-        steps.forEach(step -> transcript.add(
-                "               " + (step.condition() == null ? "" : "[" + step.condition() + "] ") + step.text()));
     }
 
     private RepairFailedException deadEnd(String reason) {
-        return new RepairFailedException(reason + "\nTranscript:\n" + transcript());
+        return new RepairFailedException(reason, String.join("\n", transcript));
     }
 }

@@ -4,7 +4,6 @@ import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.protocol.OperationKind;
-import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -64,7 +63,7 @@ final class WriteLedger {
     private final Inventory inventory;
     private final Checker checker;
     private final Map<SimulatedHost, Account> accounts = new LinkedHashMap<>();
-    private final List<Fork> forks = new ArrayList<>();
+    private final Set<Fork> forks = new HashSet<>();
     private final Set<String> acceptances = new HashSet<>();
 
     /** The members that the latest {@code accept-rollback} names. */
@@ -75,6 +74,8 @@ final class WriteLedger {
 
     /** The writes that the cluster may lack, because an operator has accepted that. */
     private WriteSet accepted = WriteSet.EMPTY;
+
+private WriteSet acceptedBeforeRebuild = WriteSet.EMPTY;
 
     /** The writes whose loss a surviving host could tell during the repair. */
     private WriteSet evident = WriteSet.EMPTY;
@@ -99,7 +100,11 @@ final class WriteLedger {
         return Objects.requireNonNull(accounts.get(host));
     }
 
-    private WriteSet acknowledged() {
+    WriteSet givenUp(SimulatedHost host) {
+return account(host).givenUp;
+}
+
+private WriteSet acknowledged() {
         return WriteSet.firstIds(clients.acknowledged().size());
     }
 
@@ -117,7 +122,10 @@ final class WriteLedger {
     /** Records that a fault lets etcd start without data, with older data or with force-new-cluster. */
     void onHarmfulStart(SimulatedHost host) {
         WriteSet kept = WriteSet.of(host.data());
-        forks.add(new Fork(kept, account(host).held.minus(kept), false));
+        Fork fork = new Fork(kept, account(host).held.minus(kept), false);
+if (forks.add(fork)) {
+checker.note(host.name() + " can start a new history: " + fork);
+}
     }
 
     private void settleDiskFault(SimulatedHost host, Account account) {
@@ -125,7 +133,7 @@ final class WriteLedger {
         account.unlinked = etcd.node(host.name()).isListening();
         destroyed = acknowledged().minus(stored());
         // A member without data can vote only after a harmful start.
-        if (!account.unlinked && host.data().isPresent()) {
+        if (!account.unlinked && (host.data().isPresent() || etcd.node(host.name()).phase() == EtcdNode.Phase.BOOTING)) {
             onHarmfulStart(host);
         }
     }
@@ -209,7 +217,8 @@ final class WriteLedger {
         EtcdData newData = data.get();
         List<String> names = Objects.requireNonNullElse(checkpoint.acceptLoss(), List.of());
         checker.note(checkpoint.kind() + " on " + host.name() + " installs " + newData);
-        enterConsent(names, newData.writes());
+        acceptedBeforeRebuild = accepted;
+enterConsent(names, newData.writes());
         account.movedAside.ifPresent(oldData -> checkDiscarded(host, oldData, newData));
         if (checkpoint.kind() == OperationKind.REBUILD) {
             checkRebuild(host, newData.writes(), names);
@@ -283,7 +292,7 @@ final class WriteLedger {
         for (SimulatedHost host : inventory.survivingHosts()) {
             for (SimulatedHost.DataCopy copy : host.restorableCopies()) {
                 WriteSet writes = copy.data().database().writes();
-                WriteSet lost = writes.minus(source).minus(accepted);
+                WriteSet lost = writes.minus(source).minus(acceptedBeforeRebuild);
                 checker.require(
                         Invariant.LEAST_LOSS,
                         lost.isEmpty() || !writes.containsAll(source),

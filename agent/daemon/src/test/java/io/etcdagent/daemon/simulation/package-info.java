@@ -18,10 +18,10 @@
  * config files, wrapper scripts, a separate WAL directory and file permissions are not simulated.
  *
  * <p><b>Chaos testing.</b> {@link DisasterSchedule} runs random commands and every {@link Fault} on a cluster of a
- * random size, while {@link DisasterInvariants} checks the guarantees. When the faults end, {@link SimulatedOperator}
- * must repair the cluster with only the commands that the product prints, which {@link Shell} runs on the simulated
- * hosts. A failure report starts with the operator's transcript and a short history. {@code DisasterSimulationTest}
- * prints the {@link Statistics} of all runs.
+ * random size, while {@link DisasterInvariants} checks each {@link Invariant}. Only an {@link Exemption} excuses a
+ * violation. When the faults end, {@link SimulatedOperator} must repair the cluster with only the commands that the
+ * product prints, which {@link Shell} runs on the simulated hosts. A failure report starts with a short history, which
+ * includes the operator's transcript. {@code DisasterSimulationTest} prints the {@link Statistics} of all runs.
  *
  * <p><b>Long runs.</b> {@code packaging/tests/simulate.sh} runs any number of these schedules in several processes,
  * lists the seeds that violate a guarantee, and merges the statistics. It is much faster than the tests, because it
