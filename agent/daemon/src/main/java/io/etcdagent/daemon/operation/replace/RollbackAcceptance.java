@@ -145,7 +145,7 @@ public record RollbackAcceptance(
                 if (deadline.isExpired()) {
                     throw e;
                 }
-                time.sleep(RETRY_DELAY);
+                time.signal().await(RETRY_DELAY);
             }
         }
     }
