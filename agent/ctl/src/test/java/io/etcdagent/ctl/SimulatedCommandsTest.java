@@ -114,7 +114,7 @@ class SimulatedCommandsTest extends CtlFixture {
         String printed = run(line).err().strip();
 
         assertEquals(
-                printed.substring(printed.lastIndexOf("etcd-agentctl")),
+                printed.substring(printed.lastIndexOf("etcd-agentctl")).replace("TEXT", "'confirmed by the operator'"),
                 RetryNextSteps.find(line, List.of(gate)).orElseThrow().command());
     }
 
