@@ -116,6 +116,53 @@ scenario_advice_power_loss_of_single_member() {
     assert restore_cluster_state
 }
 
+# host3 has writes that a fork lacks. The fork has overtaken its log and its agent's mark by the time that it boots.
+scenario_advice_unique_writes_need_consent_and_are_kept() {
+    local command leases
+    assert make_leader host3 && host_crash host1 && assert write_keys host3 /advice/unique 3 && host_crash host2 && host_crash host3 &&
+        append_setting ETCD_FORCE_NEW_CLUSTER=true host1 && assert host_boot host1 && assert await 60 write_keys host1 /advice/fork 60 &&
+        remove_setting ETCD_FORCE_NEW_CLUSTER host1 && assert host_boot host3 && assert await 60 prints_step 'ctl recover' host3 diagnose || return 1
+    for command in recover "join $(client_url host1)"; do
+        # shellcheck disable=SC2086 # split into arguments
+        assert exits_with 3 ctl host3 $command --yes && assert output_contains loss-accepted || return 1
+    done
+    # The agent is killed while it copies the data.
+    (await 60 grep -q '"phase":"bootstrap"' "$(host_root host3)/var/lib/etcd-agent/operation.json" &&
+        leases=$(lock_leases host1) && on_host host3 systemctl kill -s KILL etcd-agent && revoke_leases host1 "$leases") &
+    consent=host3 follow_advice host3 diagnose && assert wait $! && assert output_contains resuming && assert output_contains 'Keep the old data' || return 1
+    [[ $output != *'rm -r'* ]] || fail "a deletion is suggested" || return 1
+    assert host_boot host2 && assert await 60 prints_step 'ctl recover' host2 diagnose && consent=host2 run_printed_step host2 &&
+        assert restore_cluster_state
+}
+
+# The data of host2 and host3 has the cluster version 3.5, which must not keep them from joining with 3.4.
+scenario_advice_return_from_finished_upgrade() {
+    local backup
+    assert start_from 3.4 && assert exits_with 0 ctl host1 backup now || return 1
+    backup=$(on_host host1 sh -c 'ls -t /var/lib/etcd-agent/backups/*.db | head -n 1')
+    playbook_upgrade && assert await 60 etcd_has_logged host2 '"cluster-version":"3.5"' && assert for_each_host kill_etcd &&
+        assert for_each_host prepare_old_version &&
+        consent=host1,host2,host3 run_on_terminal host1 "etcd-agentctl rebuild --backup $backup" || return 1
+    consent=host2 run_printed_step host1 'ctl join' && consent=host3 follow_advice host3 health &&
+        assert restore_cluster_state && assert all_members_run "$(release 3.4)"
+}
+
+# etcd first ran with its defaults, so each host is a cluster of one, with the same IDs and a loopback peer URL.
+scenario_advice_first_boot_with_defaults() {
+    local name
+    assert for_each_host kill_etcd || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert on_host "$name" sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd/default /var/lib/etcd-agent/*
+            mv /etc/default/etcd /root/settings; systemctl start etcd; mv /root/settings /etc/default/etcd
+            systemctl restart etcd; systemctl start etcd-agent' || return 1
+    done
+    assert await 60 prints_step 'update-peer-url --allow-outage' host1 health && follow_advice host1 health || return 1
+    for _ in 1 2; do
+        assert await 60 prints_step 'ctl join' host1 health && follow_advice host1 health || return 1
+    done
+    assert restore_cluster_state && assert exits_with 0 ctl host3 health
+}
+
 # --- Following the printed steps -------------------------------------------------------------------
 
 # follow_advice HOST ARGUMENTS…: runs etcd-agentctl, and then each first step, up to one that is not 'diagnose'.

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
@@ -7,8 +9,6 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
-import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.metrics.EventCounters;
@@ -68,7 +68,6 @@ public final class AgentCore implements AutoCloseable {
      * @param assessor assesses this host from an observation
      * @param planner returns the plan for the last health check, without blocking
      * @param pendingRestart checks whether etcd has to restart to pick up a change
-     * @param highWaterMark returns the highest log position observed in a cluster
      */
     public record DataAccess(
             Function<HealthObservation, Assessment> assessor, Function<Intent, List<NextStep>> planner,
@@ -78,8 +77,7 @@ public final class AgentCore implements AutoCloseable {
             StagingEtcd stagingEtcd,
             PeerCheck peerCheck,
             RestoredData restoredData,
-            OtherClusterDetector otherClusters,
-            Function<ClusterId, HighWaterMark> highWaterMark,
+            DataInspector inspector, OtherClusterDetector otherClusters, RollbackDetector rollbacks,
             StorageLimits storage,
             UpgradeCheck upgradeCheck,
             Backups backups) {}
@@ -180,9 +178,7 @@ public final class AgentCore implements AutoCloseable {
                                 data.memberData(),
                                 data.stagingEtcd(),
                                 data.restoredData(),
-                                data.otherClusters(),
-                                cluster::configuredNode,
-                                config.keys()),
+                                data.inspector(), cluster::configuredNode),
                         new RebuildProcedure(
                                 localEtcd,
                                 observer,
@@ -192,7 +188,7 @@ public final class AgentCore implements AutoCloseable {
                                 data.restoredData(),
                                 data.otherClusters(),
                                 cluster::configuredNode,
-                                data.highWaterMark(),
+                                data.rollbacks()::highWaterMark,
                                 config.keys()),
                         new LeaveProcedure(membership, data.memberData()::directory, cluster::latestView),
                         new RemoveProcedure(membership),
@@ -212,12 +208,7 @@ public final class AgentCore implements AutoCloseable {
                                         data.peerCheck(),
                                         host.preflight(),
                                         data.otherClusters(),
-                                        members -> {
-                                            cluster.switchTo(members);
-                                            data.otherClusters().forgetMembers();
-                                        },
-                                        cluster::disruptionRecordOf,
-                                        config.keys(),
+                                        data.rollbacks(), cluster::disruptionRecordOf, data.inspector(),
                                         host.identity().host())),
                         new DefragmentProcedure(localEtcd, lifecycle, gates, data.storage()),
                         new NospaceProcedure(

@@ -168,10 +168,12 @@ public final class ClusterServices {
      * next health check has completed.
      */
     void switchTo(Optional<PersistedMembers> members) {
-        probe.reset(members);
-        health.refreshOrUnknown();
-        sharedState.reconnect();
-    }
+        requestSwitch(members); health.refreshOrUnknown();
+// Until that check, the watch could still connect to a previous cluster that is live.
+sharedState.reconnect(); }
+
+/** Like {@link #switchTo}, for the health check itself, which cannot wait for the next one. */
+void requestSwitch(Optional<PersistedMembers> members) { probe.reset(members); sharedState.reconnect(); }
 
     /** Returns the disruption record of the given cluster, which need not be the agent's current cluster. */
     DisruptionRecord disruptionRecordOf(ClusterView cluster) {

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.assessment.DataInspector;
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
@@ -75,7 +78,8 @@ final class HostServices implements AgentCore.Extension {
     private final PendingRestartCheck pendingRestart;
     private final PreflightMonitor preflightMonitor;
     private final RestoredData restoredData;
-    private final Diagnostics diagnostics;
+    private final DataInspector inspector;
+private final Diagnostics diagnostics;
     private final DiskSpaceReports diskSpace;
     private final InvalidValueScanner invalidValues;
     private final Backups backups;
@@ -109,13 +113,8 @@ final class HostServices implements AgentCore.Extension {
                 host.connections(),
                 CoreConfig.bootstrapPeers(config).clientUrls(),
                 cluster::latestView,
-                members -> {
-                    cluster.probe().switchTo(members);
-                    health.refreshOrUnknown();
-                },
-                health::refreshOrUnknown,
-                rollbacks::highWaterMark,
-                time);
+                cluster::switchTo, cluster.probe()::preview, time);
+inspector = new DataInspector(() -> configTracker.current().member(), host.connections(), config.keys(), rollbacks::highWaterMark);
         newConnections = new NewConnectionProbe(
                 host.connections(),
                 tls,
@@ -239,8 +238,7 @@ final class HostServices implements AgentCore.Extension {
                         () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),
                 new PeerCheck(config.member(), platform.network(), host.time()),
                 restoredData,
-                otherClusters,
-                rollbacks::highWaterMark,
+                inspector, otherClusters, rollbacks,
                 new StorageLimits(
                         this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes, nodeMonitor::isSendingSnapshot),
                 upgradeCheck,
@@ -251,20 +249,20 @@ final class HostServices implements AgentCore.Extension {
         AtomicReference<DiagnosisReport> report = new AtomicReference<>();
         diagnosisMutex.run(() -> {
             HealthObservation observation = cluster.health().refreshOrUnknown();
-            report.set(diagnostics.diagnose(observation, readContext(observation.cluster(), intent)));
+            report.set(diagnostics.diagnose(observation, readContext(observation, intent)));
         });
         return Objects.requireNonNull(report.get());
     }
 
     Assessment assess(HealthObservation observation, Intent intent) {
-        return diagnostics.assess(observation, readContext(observation.cluster(), intent));
+        return diagnostics.assess(observation, readContext(observation, intent));
     }
 
-    private Context readContext(ClusterView view, Intent intent) {
+    private Context readContext(HealthObservation observation, Intent intent) {
+ClusterView view = observation.cluster();
         ClusterView target = view.successor().filter(successor -> !view.isSplit()).map(successor -> otherClusters.preview(successor.members())).orElse(view);
         return new Context(
-                intent,
-                target,
+                intent, target, inspector.compare(observation, target),
                 state.operationStore().withoutExpectedFindings(host.preflight().check(target)),
                 cachedDisruption(),
                 target.quorum() == Quorum.SERVING ? Optional.empty() : restoredData.bestSource());
@@ -274,7 +272,7 @@ final class HostServices implements AgentCore.Extension {
         HealthObservation observation = cluster.health().latest();
         // That preflight has not judged this host against a successor.
         PreflightReport preflight = observation.cluster().successor().isPresent() ? PreflightReport.PASSED : preflightMonitor.latestReport();
-        Context context = new Context(intent, observation.cluster(), preflight, cachedDisruption(), Optional.empty());
+        Context context = new Context(intent, observation.cluster(), UniqueWrites.NONE, preflight, cachedDisruption(), Optional.empty());
         return RepairPlanner.plan(diagnostics.assessCached(observation, configTracker.current().member(), context)).steps();
     }
 
@@ -346,7 +344,7 @@ final class HostServices implements AgentCore.Extension {
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
     private ClusterView switchToRestoredCluster(ClusterView view) {
-        rollbacks.acceptedSuccessor(view).ifPresent(cluster.probe()::switchTo);
+        rollbacks.acceptedSuccessor(view).map(list -> PersistedMembers.of(list, view.localId(), host.time().now())).ifPresent(members -> cluster.requestSwitch(Optional.of(members)));
         return view;
     }
 

@@ -8,7 +8,7 @@ import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.operation.replace.RebuildRecord;
+import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.time.Time;

@@ -67,7 +67,7 @@ final class JoinIT {
                     "the write is detected",
                     TIMEOUT,
                     () -> failedGates(run(host, join(member))),
-                    List.of("no-client-data", "unique-member")::equals);
+                    List.of("unique-member", "loss-accepted")::equals);
             assertEquals(
                     List.of("cluster-reachable"),
                     failedGates(run(host, join(member).withCluster("1"))));
@@ -89,7 +89,7 @@ final class JoinIT {
             assertSucceeded(run(host, OperationRequest.of(OperationKind.STOP)));
 
             assertEquals(
-                    List.of("no-client-data"),
+                    List.of("loss-accepted"),
                     failedGates(run(host, join(target.get(0)).withDryRun(true))));
         }
     }
@@ -213,9 +213,7 @@ final class JoinIT {
                     peerUrl)));
             TestAgent newHost = start(agents.addHost(Map.of()));
             try (Workload writers = Workload.start(List.of(survivor.endpoint()), 1)) {
-                assertEquals(
-                        OperationState.REFUSED, run(successor, join(survivor)).state());
-                assertSucceeded(run(successor, join(survivor).withMember(dead.name())));
+                assertSucceeded(run(successor, join(survivor)));
                 assertEquals(List.of("node1", "node2", "node3"), memberNames(survivor));
 
                 assertSucceeded(run(newHost, join(leader).withMember(leader.name())));

@@ -19,7 +19,7 @@ import io.etcdagent.daemon.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.operation.replace.RebuildRecord;
+import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutStore.CurrentPointer;
 import io.etcdagent.daemon.rollout.StoredRollouts;
@@ -82,7 +82,7 @@ final class KeySpaceFuzzTest {
         DISK_SPACE(KEYS.diskSpaceReports() + "a1", new Report(1)),
         LATEST_BACKUP(KEYS.latestBackup(), new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
         BACKUP_CLAIM(KEYS.backupClaim(), new BackupClaim("a1", NOW)),
-        REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, true));
+        REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, "c0"));
 
         private final String key;
         private final String sample;

@@ -55,7 +55,7 @@ final class RecoverIT {
             OperationRequest.of(OperationKind.RECOVER).withReason("a test").withSettleSeconds(0.2);
 
     /** Replaces a member whose data is intact. */
-    private static final OperationRequest FORCED_RECOVER = RECOVER.withOverrides(List.of("data-unusable"));
+    private static final OperationRequest FORCED_RECOVER = RECOVER.withAcceptLoss(List.of("node1", "node2", "node3"));
 
     private static final AgentProgram FAULT_INJECTING_AGENT = FaultInjectingAgent.PROGRAM;
 
@@ -120,7 +120,7 @@ final class RecoverIT {
                     .findFirst()
                     .orElseThrow();
             assertTrue(Files.exists(oldData.resolve("snap/db")));
-            assertTrue(result.message().contains("rm -r -- " + oldData), result.message());
+            assertTrue(result.message().contains("Keep the old data"), result.message());
         }
         assertNotEquals(oldMemberId, memberId());
     }

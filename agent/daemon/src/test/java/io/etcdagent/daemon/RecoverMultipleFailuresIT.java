@@ -5,16 +5,11 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -27,7 +22,6 @@ import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -90,9 +84,10 @@ final class RecoverMultipleFailuresIT {
             });
             loseDisk(failedAgent);
 
-            FindingView cause = failedAgent.client().diagnosis().findings().get(0);
-            for (NextStep next : cause.nextSteps()) {
-                String step = next.text();
+            // The plan has one step at a time: two removals, the alarm and the recovery.
+for (int i = 0; i < 4; i++) {
+List<NextStep> plan = failedAgent.client().diagnosis().findings().get(0).nextSteps();
+String step = plan.stream().map(NextStep::text).filter(text -> !text.endsWith("diagnose")).findFirst().orElseThrow();
                 if (step.contains("ETCDCTL_")) {
                     Commands.run(List.of(
                             "sh",
@@ -123,7 +118,7 @@ final class RecoverMultipleFailuresIT {
     }
 
     @Test
-    void recover_dataOfAnotherCluster_requiresOverride() throws Exception {
+    void recover_unusedDataOfAnotherCluster_needsNoConsent() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(3))) {
             Etcdctl etcdctl = new Etcdctl(agents.leader().endpoint());
             TestAgent strayAgent = agents.followers().get(0);
@@ -139,25 +134,10 @@ final class RecoverMultipleFailuresIT {
                     TIMEOUT,
                     () -> strayAgent.client().diagnosis().findings().get(0).id(),
                     "stray-member"::equals);
-            assertTrue(
-                    awaitRefusal(strayAgent, RECOVER).stream().anyMatch(gate -> gate.is(GateId.DATA_UNUSABLE)),
-                    "discarding its writes must require an override");
-            OperationView recoverResult = strayAgent.awaitResult(
-                    strayAgent.submit(RECOVER.withReason("stray").withOverrides(List.of("data-unusable"))));
+            OperationView recoverResult = recover(strayAgent);
 
             assertEquals(OperationState.SUCCEEDED, recoverResult.state(), recoverResult.message());
             awaitVoters(etcdctl, 3);
-        }
-    }
-
-    /** Returns the failed gates. If the admission check times out, the request is refused as an operation instead. */
-    private static List<GateView> awaitRefusal(TestAgent agent, OperationRequest request) throws AgentException {
-        try {
-            OperationView result = agent.awaitResult(agent.submit(request));
-            assertEquals(OperationState.REFUSED, result.state(), result.message());
-            return result.gates();
-        } catch (AgentProblemException e) {
-            return Objects.requireNonNull(e.problem().gates(), e.getMessage());
         }
     }
 

@@ -47,7 +47,7 @@ import org.slf4j.LoggerFactory;
  * endpoint, regardless of the URLs it advertises. Responses from a different cluster than the cached one are reported
  * and otherwise ignored.
  *
- * <p>Not thread-safe, except for {@link #switchTo} and {@link #reset}.
+ * <p>Not thread-safe, except for {@link #preview} and {@link #reset}.
  */
 public final class ClusterProbe {
 
@@ -206,11 +206,6 @@ public final class ClusterProbe {
         this.bootstrapPeers = bootstrapPeers;
     }
 
-    /** Switches to the given cluster at the next probe, replacing the cached one. Thread-safe. */
-    public void switchTo(MemberList members) {
-        pendingSwitch.set(Optional.of(() -> cache.switchTo(members)));
-    }
-
     /**
      * Replaces the cached cluster and local member ID at the next probe, or clears both if {@code members} is empty.
      * Thread-safe.
@@ -245,7 +240,27 @@ public final class ClusterProbe {
                 : Optional.empty();
     }
 
-    /** Returns the previous view with new statuses, or empty if a status is missing or has changed. */
+    /** Probes any confirmed member list at its advertised URLs, without switching to it. No member counts as local. */
+public ClusterView preview(MemberList list) {
+Deadline deadline = time.after(PROBE_TIMEOUT);
+Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
+List<MemberObservation> observations = new ArrayList<>();
+try {
+queryAll(Optional.of(list.clusterId()), list.members().stream().map(ProbeTarget::of), responses, deadline);
+// A member that was forked off still responds with the expected IDs.
+responses.replaceAll((target, response) -> response.confirmedList().orElse(list).equals(list) ? response : target.noResponse(Optional.of("it serves a different member list")));
+for (Member member : list.members()) {
+observations.add(ProbeTarget.of(member).findResponse(responses).toObservation(member));
+}
+probePorts(observations, ProbeTarget::of, responses, deadline);
+} catch (InterruptedException e) {
+Thread.currentThread().interrupt();
+}
+AlarmsResult alarms = readAlarms(observations, true, deadline);
+return ClusterView.builder().members(Optional.of(list)).observations(List.copyOf(observations)).alarms(alarms.active()).alarmsFailure(alarms.failure()).observedAtNanos(time.nanos()).build();
+}
+
+/** Returns the previous view with new statuses, or empty if a status is missing or has changed. */
     private Optional<ClusterView> refreshStatuses(ClusterView previous) throws InterruptedException {
         List<Callable<MemberStatus>> calls = previous.observations().stream()
                 .<Callable<MemberStatus>>map(observation -> () ->
@@ -282,7 +297,7 @@ public final class ClusterProbe {
         Deadline deadline = time.after(PROBE_TIMEOUT);
         ProbeTarget localTarget = localTarget();
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())), responses, deadline);
+        queryAll(cache.clusterId(), Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())), responses, deadline);
         Optional<ClusterMismatch> mismatch =
                 localTarget.findResponse(responses).status().flatMap(this::detectMismatch);
         if (mismatch.isPresent()) {
@@ -298,7 +313,7 @@ public final class ClusterProbe {
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
         Optional<MemberList> list = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
         // Query any members that were added since the list was cached.
-        queryAll(remoteTargets(list), responses, deadline);
+        queryAll(cache.clusterId(), remoteTargets(list), responses, deadline);
 
         boolean confirmed = list.isPresent() && isConfirmed(list.get(), responses.values());
         if (list.isPresent() && (confirmed || cache.list().isEmpty())) {
@@ -315,7 +330,7 @@ public final class ClusterProbe {
         AlarmsResult alarms = list.isPresent()
                 ? readAlarms(observations, withAlarms, deadline)
                 : new AlarmsResult(List.of(), localResponse.statusFailure());
-        probePorts(observations, responses, deadline);
+        probePorts(observations, this::targetFor, responses, deadline);
         ClusterView view = ClusterView.builder()
                 .members(list)
                 .listAge(confirmed ? Duration.ZERO : cache.listAge())
@@ -375,8 +390,7 @@ public final class ClusterProbe {
      * Updates the liveness of unresponsive members by probing their ports in parallel. An etcd that starts without a
      * quorum listens on its ports but does not serve clients.
      */
-    private void probePorts(
-            List<MemberObservation> observations, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
+    private void probePorts(List<MemberObservation> observations, Function<Member, ProbeTarget> targets, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
             throws InterruptedException {
         List<MemberObservation> unreachable = observations.stream()
                 .filter(observation -> observation.liveness() == Liveness.UNKNOWN)
@@ -386,7 +400,7 @@ public final class ClusterProbe {
         }
         List<Callable<Liveness>> probes = new ArrayList<>();
         for (MemberObservation observation : unreachable) {
-            ProbeTarget target = targetFor(observation.member());
+            ProbeTarget target = targets.apply(observation.member());
             Set<URI> misdirected = target.findResponse(responses).misdirected();
             List<URI> urls = Stream.concat(observation.member().peerUrls().stream(), target.endpoints().stream())
                     .filter(url -> !misdirected.contains(url))
@@ -465,7 +479,7 @@ public final class ClusterProbe {
             return;
         }
         Map<ProbeTarget, ProbeResponse> replacements = new LinkedHashMap<>();
-        queryAll(
+        queryAll(cache.clusterId(), 
                 responses.values().stream()
                         .flatMap(response -> response.misdirected().stream())
                         .map(ProbeTarget::anyMemberAt),
@@ -481,7 +495,7 @@ public final class ClusterProbe {
     /** Fetches the member list from the bootstrap peers, and derives the local member ID from it. */
     private Optional<MemberList> queryBootstrapPeers(Deadline deadline) throws InterruptedException {
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(bootstrapPeers.clientUrls().stream().map(ProbeTarget::anyMemberAt), responses, deadline);
+        queryAll(cache.clusterId(), bootstrapPeers.clientUrls().stream().map(ProbeTarget::anyMemberAt), responses, deadline);
         Optional<MemberList> confirmedList = responses.values().stream()
                 .map(ProbeResponse::confirmedList)
                 .flatMap(Optional::stream)
@@ -506,12 +520,12 @@ public final class ClusterProbe {
     }
 
     /** Queries, in parallel, the targets that are not in {@code responses} yet. */
-    private void queryAll(Stream<ProbeTarget> targets, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
+    private void queryAll(Optional<ClusterId> expectedCluster, Stream<ProbeTarget> targets, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
             throws InterruptedException {
         List<ProbeTarget> pending = targets.filter(target -> !responses.containsKey(target))
                 .distinct()
                 .toList();
-        Optional<ClusterId> expectedCluster = cache.clusterId();
+        
         List<Callable<ProbeResponse>> calls = pending.stream()
                 .<Callable<ProbeResponse>>map(target -> () -> query(target, expectedCluster, deadline))
                 .toList();

@@ -1,10 +1,8 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
-import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
-import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -12,7 +10,6 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -61,9 +58,8 @@ public final class OtherClusterDetector implements AutoCloseable {
     private final List<URI> configuredPeers;
     private final Set<URI> peers = ConcurrentHashMap.newKeySet();
     private final Supplier<ClusterView> cluster;
-    private final Consumer<MemberList> switchCluster;
-    private final Supplier<HealthObservation> observer;
-    private final Function<ClusterId, HighWaterMark> highWaterMark;
+    private final Consumer<Optional<PersistedMembers>> switchCluster;
+    private final Function<MemberList, ClusterView> probe;
     private final Loop loop;
     private final Time time;
 
@@ -88,24 +84,21 @@ public final class OtherClusterDetector implements AutoCloseable {
      * @param peers the guessed client URLs of the other members in etcd's configuration
      * @param cluster supplies the latest view of this node's cluster
      * @param switchCluster switches the agent to another cluster, and blocks until that cluster has been checked
-     * @param observer runs a new health check
-     * @param highWaterMark returns the highest log position that this agent has recorded for a cluster
+     * @param probe observes the members of any cluster
      */
     public OtherClusterDetector(
             EtcdConnections connections,
             List<URI> peers,
             Supplier<ClusterView> cluster,
-            Consumer<MemberList> switchCluster,
-            Supplier<HealthObservation> observer,
-            Function<ClusterId, HighWaterMark> highWaterMark,
+            Consumer<Optional<PersistedMembers>> switchCluster,
+            Function<MemberList, ClusterView> probe,
             Time time) {
         this.connections = connections;
         this.configuredPeers = List.copyOf(peers);
         this.peers.addAll(peers);
         this.cluster = cluster;
         this.switchCluster = switchCluster;
-        this.observer = observer;
-        this.highWaterMark = highWaterMark;
+        this.probe = probe;
         this.time = time;
         this.loop = new Loop("other-clusters", this::poll, time);
     }
@@ -115,12 +108,16 @@ public final class OtherClusterDetector implements AutoCloseable {
     }
 
     /**
-     * Clears the history of observed members. Call this after a switch to an unrelated cluster, so that the previous
-     * cluster is not reported as a split brain or a rebuild.
+     * Switches the agent to a cluster, or to none. If that is unrelated to the observed members, they are forgotten, so
+     * that their cluster is not reported as a split brain or a rebuild.
      */
-    public void forgetMembers() {
-        forgetRequested.set(true);
-        clearHistory();
+    public void moveTo(Optional<PersistedMembers> members) {
+        boolean related = members.filter(list -> isRebuiltFrom(knownMembers.values(), list.toMemberList())).isPresent();
+        switchCluster.accept(members);
+        if (!related) {
+            forgetRequested.set(true);
+            clearHistory();
+        }
     }
 
     private void clearHistory() {
@@ -282,38 +279,6 @@ public final class OtherClusterDetector implements AutoCloseable {
                 .collect(Collectors.joining(", "));
     }
 
-    /** Switches the agent to the rebuilt cluster, if there is one. Called when an operator requests a rejoin. */
-    public void switchToRebuiltCluster() {
-        findRebuiltCluster().ifPresent(otherCluster -> {
-            log.warn(
-                    "This node's cluster has no quorum. Switching to the rebuilt cluster {}",
-                    otherCluster.clusterId().hex());
-            switchTo(otherCluster);
-        });
-    }
-
-    /**
-     * Returns the rebuilt cluster, if this node's cluster has no quorum and exactly one cluster was rebuilt from it.
-     * A cluster with the same ID qualifies too: the local member may be a fork, which lists none of its members.
-     */
-    public Optional<MemberList> findRebuiltCluster() {
-        ClusterView view = observer.get().cluster();
-        if (!view.isListStale()) {
-            return Optional.empty();
-        }
-        Optional<ClusterId> currentId = view.members().map(MemberList::clusterId);
-        List<MemberList> candidates = scan().values().stream()
-                .filter(otherCluster -> isRebuiltFrom(knownMembers.values(), otherCluster)
-                        || currentId.equals(Optional.of(otherCluster.clusterId())))
-                .toList();
-        // Forks share their ID, so only the member lists tell them apart.
-        long clusterCount = candidates.stream()
-                .map(list -> currentId.equals(Optional.of(list.clusterId())) ? list : list.clusterId())
-                .distinct()
-                .count();
-        return clusterCount == 1 ? Optional.of(candidates.get(0)) : Optional.empty();
-    }
-
     /**
      * Returns whether the other cluster was rebuilt from one of these members. A rebuild preserves the name and URLs of
      * the source member, although the peer URLs may have been updated since. A repurposed host may serve an unrelated
@@ -328,83 +293,14 @@ public final class OtherClusterDetector implements AutoCloseable {
                                                 .anyMatch(member.clientUrls()::contains))));
     }
 
-    /** Observes another cluster as if this agent belonged to it, without switching to it. */
+    /** Observes another cluster without switching to it. */
     public ClusterView preview(MemberList otherCluster) {
-        List<MemberObservation> observations = otherCluster.members().stream()
-                .map(member -> observe(member, otherCluster.clusterId()))
-                .toList();
-        List<Alarm> alarms = List.of();
-        Optional<String> alarmsFailure = Optional.of("no healthy member is available");
-        Optional<URI> endpoint = observations.stream()
-                .filter(observation ->
-                        observation.isHealthy() && !observation.member().learner())
-                .findFirst()
-                .flatMap(MemberObservation::endpoint);
-        try {
-            if (endpoint.isPresent()) {
-                alarms = connections.get(endpoint.get()).alarms(CALL_TIMEOUT);
-                alarmsFailure = Optional.empty();
-            }
-        } catch (EtcdException e) {
-            alarmsFailure = Optional.of(e.getMessage());
-        }
-        ClusterView view = cluster.get();
-        ClusterView preview = ClusterView.builder()
-                .members(Optional.of(otherCluster))
-                .localId(view.localId())
-                .observations(observations)
-                .alarms(alarms)
-                .alarmsFailure(alarmsFailure)
-                .observedAtNanos(view.observedAtNanos())
-                .build();
-        return view.servingVoters().isEmpty()
-                ? preview.toBuilder().dataLoss(findLostWrites(preview)).build()
-                : preview;
+        return probe.apply(otherCluster);
     }
 
-    /**
-     * Compares a fork with this agent's marks. After a switch, the agent would report the difference to all agents of
-     * the fork, even if the operation that has switched is then refused.
-     */
-    private DataLoss findLostWrites(ClusterView preview) {
-        long reachedIndex =
-                highWaterMark.apply(preview.members().orElseThrow().clusterId()).index();
-        if (preview.servingVoters().isEmpty() || Long.compareUnsigned(preview.maxCommitIndex(), reachedIndex) >= 0) {
-            return DataLoss.NONE;
-        }
-        String message = "The live cluster lacks acknowledged writes: it is at index " + preview.maxCommitIndex()
-                + ", but this node's cluster had reached index " + Long.toUnsignedString(reachedIndex) + ".";
-        return new DataLoss(Map.of(), Map.of(), Optional.of(message), List.of());
-    }
-
-    private MemberObservation observe(Member member, ClusterId clusterId) {
-        String failure = "no response at any client URL";
-        for (URI url : member.clientUrls()) {
-            try {
-                EtcdConnection connection = connections.get(url);
-                MemberStatus status = connection.status(CALL_TIMEOUT);
-                if (status.memberId().equals(member.id()) && status.clusterId().equals(clusterId)) {
-                    if (!status.learner()) {
-                        connection.linearizableRead(CALL_TIMEOUT);
-                    }
-                    return new MemberObservation(
-                            member, Optional.of(url), Optional.of(status), Optional.empty(), Optional.empty());
-                }
-            } catch (EtcdException e) {
-                failure = e.getMessage();
-            }
-        }
-        return new MemberObservation(
-                member,
-                member.clientUrls().stream().findFirst(),
-                Optional.empty(),
-                Optional.empty(),
-                Optional.of(failure));
-    }
-
-    /** Switches the agent to the given cluster, replacing the cached one. */
+    /** Switches the agent to the successor of its cluster, whose addresses are still scanned. */
     public void switchTo(MemberList members) {
-        switchCluster.accept(members);
+        switchCluster.accept(Optional.of(PersistedMembers.of(members, cluster.get().localId(), time.now())));
     }
 
     /** Returns the health check that reports other clusters, or empty if there are none. */

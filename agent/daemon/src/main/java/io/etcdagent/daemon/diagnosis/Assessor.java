@@ -53,7 +53,7 @@ final class Assessor {
                 assessor.member(),
                 assessor.membership(data),
                 data,
-                DiskEvidence.uniqueWrites(evidence),
+                context.uniqueWrites(),
                 assessor.process(),
                 context.intent(),
                 examined,

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.assessment.RebuildSource;
@@ -13,7 +14,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
  */
 public record Context(
         Intent intent,
-        ClusterView target,
+        ClusterView target, UniqueWrites uniqueWrites,
         PreflightReport preflight,
         Optional<Disruption> disruption,
         Optional<RebuildSource> rebuildSource) {}

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.assessment.UniqueWrites;
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -9,9 +9,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector.Claim;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.datadir.wal.WalCorruption;
@@ -23,7 +21,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.regex.Matcher;
@@ -40,7 +37,6 @@ import java.util.regex.Pattern;
  * @param walError the reason why the WAL could not be read
  * @param databaseIndex the database's consistent index; empty unless etcd is down and has a snapshot
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
- * @param storedMembers the members according to the database file; empty if it is missing or unreadable
  */
 record DiskEvidence(
         Path directory,
@@ -54,7 +50,7 @@ record DiskEvidence(
         Optional<String> walError,
         OptionalLong databaseIndex,
         Optional<String> databaseCorruption,
-        Set<MemberId> storedMembers) {
+        LocalData data) {
 
     enum DirectoryState {
         MISSING,
@@ -101,20 +97,13 @@ record DiskEvidence(
                         : ConditionResult.of(predicate.test(disk), disk.describe()));
     }
 
-    /**
-     * Met if the member has data. This requires a WAL, because etcd bootstraps if there is no WAL, regardless of the
-     * other files. A WAL on a separate disk does not count if the data directory is empty.
-     */
+    /** Met if the member has data. A WAL on a separate disk does not count if the data directory is empty. */
     static ConditionResult dataPresent(Evidence evidence) {
         return evaluateContents(evidence, DiskEvidence::hasData);
     }
 
     private boolean hasData() {
-        // A member that was started without its data leaves an empty WAL behind.
-        boolean emptyWal =
-                snapshotIndex.isEmpty() && wal.isPresent() && wal.get().startable() && !hasWalEntries();
-        return segments > 0
-                && !emptyWal
+        return !data.isAbsent()
                 && (walDirectory.startsWith(directory) || databaseExists || snapshotIndex.isPresent());
     }
 
@@ -229,10 +218,7 @@ record DiskEvidence(
 
     /** Returns the member that owns the WAL, or empty if the WAL belongs to another cluster. */
     Optional<MemberId> walOwner(ClusterView cluster) {
-        ClusterId clusterId = cluster.members().map(MemberList::clusterId).orElse(null);
-        return wal.flatMap(WalSummary::identity)
-                .filter(owner -> new ClusterId(owner.clusterId()).equals(clusterId))
-                .map(owner -> new MemberId(owner.memberId()));
+        return cluster.members().isEmpty() || data.isForeignTo(cluster) ? Optional.empty() : data.member();
     }
 
     static ConditionResult memberIdMismatch(Evidence evidence) {
@@ -250,16 +236,8 @@ record DiskEvidence(
         Optional<ClusterMismatch> mismatch = evidence.cluster().clusterMismatch();
         return mismatch.isPresent()
                 ? ConditionResult.met(mismatch.get().describe())
-                : evaluateWal(
-                        evidence,
-                        summary -> summary.identity()
-                                .map(owner -> new ClusterId(owner.clusterId()))
-                                .flatMap(clusterId -> evidence.cluster()
-                                        .members()
-                                        .filter(list -> !list.clusterId().equals(clusterId))
-                                        .map(list -> "The WAL belongs to cluster " + clusterId
-                                                + ", but the responding members belong to cluster " + list.clusterId()
-                                                + ".")));
+                : ConditionResult.metIfPresent(evidence.disk().map(DiskEvidence::data).filter(data -> data.isForeignTo(evidence.cluster()))
+.map(data -> "The WAL belongs to cluster " + data.cluster().orElseThrow() + ", but the responding members belong to cluster " + evidence.cluster().members().orElseThrow().clusterId() + "."));
     }
 
     /** Met if the local data belongs to another cluster while the recorded cluster has a quorum without this member. */
@@ -368,84 +346,6 @@ record DiskEvidence(
                                 : "."));
     }
 
-    /**
-     * Returns why the local data may contain acknowledged writes that the serving cluster lacks, or empty if there is
-     * no such risk.
-     */
-    static Optional<String> findRiskOfWriteLoss(Evidence evidence) {
-        DiskEvidence disk = evidence.disk().orElse(null);
-        if (disk == null || evidence.cluster().servingVoters().stream().allMatch(evidence::isLocal)) {
-            return Optional.empty();
-        }
-        if (disk.isAheadOf(evidence.cluster())) {
-            return Optional.of("This member has writes that the cluster lacks.");
-        }
-        if (disk.storedMembers.isEmpty()
-                && disk.walOwner(evidence.cluster()).isPresent()
-                && evidence.members().size() == 1) {
-            return Optional.of("This member may have writes that the cluster lacks. Its member list is unreadable, and"
-                    + " the cluster has a single member, which suggests that --force-new-cluster was used.");
-        }
-        return disk.mayBeForkedFrom(evidence)
-                ? Optional.of("This member may have writes that the cluster lacks. Fewer than two of the "
-                        + disk.storedMembers.size()
-                        + " members in its database are still in the cluster, which suggests that"
-                        + " --force-new-cluster was used.")
-                : Optional.empty();
-    }
-
-    /**
-     * Returns whether the local member was removed while it was down, and the cluster has since held an election or
-     * added a member on another host. Its data may be the only copy of some writes if the other disks were rolled back
-     * unnoticed, which always causes an election. The logs cannot be compared, because the cluster has moved on.
-     */
-    static boolean hasMissedRemovalAndChanges(Evidence evidence) {
-        DiskEvidence disk = evidence.disk().orElse(null);
-        if (disk == null
-                || disk.walOwner(evidence.cluster())
-                        .filter(disk.storedMembers::contains)
-                        .isEmpty()) {
-            return false;
-        }
-        long lastTerm = disk.wal.orElseThrow().lastReplayedTerm();
-        return evidence.cluster().statuses().anyMatch(status -> status.raftTerm() != lastTerm)
-                || evidence.members().stream()
-                        .anyMatch(member ->
-                                !disk.storedMembers.contains(member.id()) && !evidence.hasLocalPeerUrl(member));
-    }
-
-    /** Returns whether the data predates a removal, and its WAL was not read to compare it with the cluster. */
-    static boolean mayHaveMissedRemoval(Evidence evidence) {
-        return evidence.disk()
-                .filter(disk -> disk.segments > 0 && disk.wal.isEmpty())
-                .filter(disk -> disk.storedMembers.stream().anyMatch(evidence.cluster()::confirmsAbsenceOf))
-                .isPresent();
-    }
-
-    private boolean isAheadOf(ClusterView cluster) {
-        return wal.isPresent()
-                && walOwner(cluster).isPresent()
-                && Long.compareUnsigned(cluster.maxCommitIndex(), commitIndex(wal.get())) < 0;
-    }
-
-    /**
-     * Returns whether another member may have been started with {@code --force-new-cluster}. That flag keeps the
-     * cluster ID, removes all other members, and drops the entries that the restarted member had not committed
-     * (restartAsStandaloneNode in etcd 3.5). New writes soon overtake the local commit index, and a compaction makes
-     * the hashes incomparable, so the member list is the only lasting evidence.
-     */
-    private boolean mayBeForkedFrom(Evidence evidence) {
-        List<Member> remaining = evidence.members().stream()
-                .filter(member -> storedMembers.contains(member.id()))
-                .toList();
-        Optional<MemberId> owner = walOwner(evidence.cluster());
-        // A member that applied its own removal shares the cluster's log up to that entry.
-        if (storedMembers.size() < 2 || (owner.isPresent() && !storedMembers.contains(owner.get()))) {
-            return false;
-        }
-        return remaining.isEmpty() ? owner.isPresent() : remaining.size() == 1 && !evidence.isLocal(remaining.get(0));
-    }
-
     private static String describeEnd(WalSummary summary) {
         return "The WAL ends at index " + formatUnsigned(summary.lastReplayedIndex()) + " (term "
                 + formatUnsigned(summary.lastReplayedTerm()) + ")";
@@ -461,9 +361,5 @@ record DiskEvidence(
 
     private static String formatUnsigned(long value) {
         return Long.toUnsignedString(value);
-    }
-
-    static UniqueWrites uniqueWrites(Evidence evidence) {
-        return new UniqueWrites(UniqueWrites.Level.NONE, "");
     }
 }

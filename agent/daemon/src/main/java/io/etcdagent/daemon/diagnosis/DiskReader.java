@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
@@ -26,10 +26,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -115,7 +113,7 @@ public final class DiskReader {
                 walError.map(reason -> "Cannot read the WAL: " + reason),
                 etcdDown && snapshotIndex.isPresent() ? readDatabaseIndex(databaseFile) : OptionalLong.empty(),
                 checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty(),
-                readMembers(databaseFile));
+                LocalData.read(walDirectory));
     }
 
     /**
@@ -142,20 +140,6 @@ public final class DiskReader {
             return OptionalLong.of(0);
         } catch (IOException | CorruptionException e) {
             return OptionalLong.empty();
-        }
-    }
-
-    /**
-     * Returns the members that the database file lists, or an empty set if the file is missing or unreadable. Learners
-     * are included, because etcd 3.5.16 does not record their promotion in this file.
-     */
-    private static Set<MemberId> readMembers(Path file) {
-        try {
-            return MvccStore.read(file, MvccStore::members).value().members().stream()
-                    .map(member -> MemberId.parse(member.id()))
-                    .collect(Collectors.toUnmodifiableSet());
-        } catch (IOException | CorruptionException | IllegalArgumentException e) {
-            return Set.of();
         }
     }
 

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.assessment.DataContents;
+import io.etcdagent.daemon.cluster.Quorum;
+import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
@@ -15,7 +18,6 @@ import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.UrlHost;
@@ -25,10 +27,8 @@ import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.NextStep.Scope;
@@ -51,7 +51,7 @@ public final class JoinGates {
                             context.host().observation(), context.host().manualCommands())),
             hard(GateId.ETCD_BINARY, context -> etcdBinary(context.host())),
             hard(GateId.NOT_A_MEMBER, JoinGates::notAMember),
-            soft(GateId.NO_CLIENT_DATA, JoinGates::noClientData),
+            
             hard(GateId.MEMBER_IDENTIFIED, JoinGates::replacedMemberIdentified),
             soft(GateId.HOST_LOST, JoinGates::hostLost),
             hard(GateId.OTHERS_HEALTHY, JoinGates::othersHealthy),
@@ -68,12 +68,14 @@ public final class JoinGates {
             hard(GateId.UNIQUE_MEMBER, JoinGates::uniqueMember),
             hard(GateId.PEER_CONNECTIVITY, JoinGates::peerConnectivity),
             hard(GateId.DATA_DIRECTORY, context -> RecoverGates.dataDirectory(context.data())),
-            hard(GateId.DISK_SPACE, context -> diskSpace(context.data())));
+            hard(GateId.DISK_SPACE, context -> RecoverGates.diskSpace(context.data())));
 
     private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]");
     private static final String DEFAULT_NAME = "default";
 
-    private JoinGates() {}
+    private static final NextStep LEAVE_FIRST = Steps.LEAVE.withPurpose("To move it to another cluster, first run");
+
+private JoinGates() {}
 
     /**
      * The state of this host, which does not depend on the target cluster.
@@ -85,17 +87,26 @@ public final class JoinGates {
             HealthObservation observation,
             ConfiguredMember configuredMember,
             JoinSupport joinSupport,
-            LocalData localData,
+            DataContents data,
             ManualCommands manualCommands) {
 
-        private boolean isEtcdDown() {
-            return observation.unit().map(UnitState::isDown).orElse(false);
-        }
+        /** Returns whether the local etcd serves in that cluster. Forks share their IDs, but not their member lists. */
+public boolean servesIn(ClusterView target) {
+ClusterView own = observation.cluster();
+return own.members().equals(target.members()) && own.localMember().filter(own::isServing).isPresent();
+}
 
-        /** Returns whether etcd keeps failing to bootstrap, as it does when the cluster does not list this host yet. */
-        private boolean isFailingWithoutData() {
-            return localData instanceof LocalData.None
-                    && observation.unit().map(UnitState::isInRestartLoop).orElse(false);
+/** Returns whether the agent has found that cluster beside its own one, or in its place. */
+public boolean hasDetected(ClusterView target) {
+return observation.cluster().otherClusters().stream().anyMatch(other -> target.members().equals(Optional.of(other.members())));
+}
+
+private boolean monitors(ClusterView target) {
+return observation.cluster().members().map(MemberList::clusterId).equals(target.members().map(MemberList::clusterId));
+}
+
+public boolean isEtcdDown() {
+            return observation.unit().map(UnitState::isDown).orElse(false);
         }
     }
 
@@ -109,7 +120,6 @@ public final class JoinGates {
      */
     public record JoinContext(
             HostState host,
-            URI endpoint,
             ClusterView cluster,
             Optional<String> replace,
             RecordState record,
@@ -122,47 +132,25 @@ public final class JoinGates {
         }
 
         private Optional<Member> replaced() {
-            return findReplaced(members(), replace, host.configuredMember());
+            return findReplaced(cluster, replace, host.configuredMember());
         }
 
         /** Returns the members that stay in the cluster, at least until the new member has been verified. */
         private OtherMembers remainingMembers() {
             return new OtherMembers(members(), replaced().filter(member -> isRemovedFirst(member, cluster)), cluster);
         }
-
-        private NextStep replaceStep(String purpose, Member member) {
-            return new NextStep(
-                    purpose,
-                    "etcd-agentctl join " + ShellWords.quote(endpoint.toString()) + " --replace "
-                            + member.id().hex());
-        }
     }
 
-    /** The contents of the data directory. */
-    public sealed interface LocalData {
-
-        record None() implements LocalData {}
-
-        record Unreadable(String reason) implements LocalData {}
-
-        /**
-         * The data of a member.
-         *
-         * @param hasPeers whether another member has ever joined its cluster
-         * @param clientData a description of the client data, or empty if there are only the agent's own keys
-         */
-        record Present(ClusterId cluster, MemberId member, boolean hasPeers, Optional<String> clientData)
-                implements LocalData {}
-    }
+    
 
     /**
      * Returns the member that the join replaces: the requested one or, by default, an entry with this host's peer URL
-     * that was added but never started.
+     * that never started, or that also has its name and is not serving.
      */
-    public static Optional<Member> findReplaced(MemberList list, Optional<String> replace, ConfiguredMember local) {
+    public static Optional<Member> findReplaced(ClusterView cluster, Optional<String> replace, ConfiguredMember local) {
+MemberList list = cluster.members().orElseThrow();
         List<Member> matches = replace.map(list::findByNameOrId)
-                .orElseGet(() -> list.members().stream()
-                        .filter(member -> !member.isStarted() && local.sharesPeerUrl(member))
+                .orElseGet(() -> local.findIn(list).entry().stream().filter(member -> !cluster.isServing(member))
                         .toList());
         return matches.size() == 1 ? Optional.of(matches.get(0)) : Optional.empty();
     }
@@ -213,13 +201,7 @@ public final class JoinGates {
 
     /** Returns the failed gate for a host that runs an active member of a multi-member cluster. */
     public static GateView servingMember(Member local, MemberList list) {
-        return mustLeave(local.label(), list.clusterId()).toView(GateId.NOT_A_MEMBER);
-    }
-
-    private static GateResult mustLeave(String label, ClusterId cluster) {
-        return fail(
-                "This host is member " + label + " of cluster " + cluster.hex() + ", which has other members.",
-                new NextStep("To move it to another cluster, first run", "etcd-agentctl leave").optional());
+        return fail("This host is member " + local.label() + " of cluster " + list.clusterId().hex() + ", which has other members.", LEAVE_FIRST).toView(GateId.NOT_A_MEMBER);
     }
 
     private static NextStep onMemberHost(String command) {
@@ -241,11 +223,7 @@ public final class JoinGates {
      * can use the new settings.
      */
     private static GateResult previousSettings(HostState host) {
-        if (host.localData() instanceof LocalData.Present data && data.hasPeers()) {
-            return mustLeave(data.member().hex(), data.cluster());
-        }
-        boolean unused = host.localData() instanceof LocalData.Present data
-                && data.clientData().isEmpty();
+        boolean unused = host.data().database().filter(DataContents.Database::unused).isPresent();
         return fail(
                 "etcd is still running with its previous name, peer URLs or data directories. "
                         + (unused ? "It contains no client data." : "Clients may be using it."),
@@ -257,67 +235,23 @@ public final class JoinGates {
     }
 
     /**
-     * Passes unless this host has a member in the target cluster or runs a member of another cluster. IDs alone do not
-     * prove membership, because etcd derives them from the settings and a reinstalled host can bootstrap with its
-     * previous IDs.
+     * Passes if the join may stop the local etcd: no quorum depends on it, except that of a cluster which the operator
+     * gives up by joining its rival. IDs alone do not prove membership, because etcd derives them from the settings and a
+     * reinstalled host can bootstrap with its previous IDs.
      */
     private static GateResult notAMember(JoinContext context) {
-        if (!(context.host().localData() instanceof LocalData.Present data)) {
-            return context.host().isEtcdDown() || context.host().isFailingWithoutData()
-                    ? pass("This host has no member.")
-                    : fail(
-                            "etcd is running, but its data cannot be read, so it may be a member of another cluster.",
-                            new NextStep("If it is a member of another cluster, first run", "etcd-agentctl leave")
-                                    .optional(),
-                            new NextStep(
-                                    "Otherwise, stop it, then retry the join",
-                                    context.host().manualCommands().stop()));
+        HostState host = context.host();
+        ClusterView target = context.cluster();
+        if (host.servesIn(target)) {
+            return fail("This host is already a member of this cluster.");
         }
-        boolean sameCluster = data.cluster().equals(context.members().clusterId());
-        Optional<Member> entry = context.members().find(data.member()).filter(member -> sameCluster);
-        if (entry.isPresent() && data.hasPeers()) {
-            return fail(
-                    "This host already has the data of member " + entry.get().label() + " of this cluster.",
-                    NextStep.diagnose(),
-                    new NextStep("If that data is unusable", "etcd-agentctl recover").optional());
-        }
-        if (!sameCluster && data.hasPeers() && !context.host().isEtcdDown()) {
-            return mustLeave(data.member().hex(), data.cluster());
-        }
-        return pass("This host is not an active member of a multi-member cluster.");
-    }
-
-    /** Passes if the local data contains nothing that clients may still need. */
-    private static GateResult noClientData(JoinContext context) {
-        LocalData localData = context.host().localData();
-        if (localData instanceof LocalData.Unreadable unreadable) {
-            return discardsData(
-                    "Cannot determine whether the local database contains client data: " + unreadable.reason() + ".");
-        }
-        if (!(localData instanceof LocalData.Present data)) {
-            return pass("There is no local data.");
-        }
-        if (data.hasPeers() && data.cluster().equals(context.members().clusterId())) {
-            return pass("The local data is an old copy of this cluster's data.");
-        }
-        if (data.hasPeers()) {
-            return fail(
-                            "The local data belongs to cluster "
-                                    + data.cluster().hex() + ", which has other members.",
-                            "Override this gate only if that cluster no longer exists or has removed this member.",
-                            new NextStep("Otherwise, first run", "etcd-agentctl leave").optional())
-                    .withRetry(RetryOption.override(GateId.NO_CLIENT_DATA))
-                    .withCause(GateId.NOT_A_MEMBER);
-        }
-        return data.clientData()
-                .map(description -> discardsData(
-                        "The local cluster " + data.cluster().hex() + " contains client data (" + description + ")."))
-                .orElseGet(() -> pass("The local cluster " + data.cluster().hex() + " contains no client data."));
-    }
-
-    private static GateResult discardsData(String evidence) {
-        return fail(evidence, "A join moves this data aside and does not merge it into the cluster.")
-                .withRetry(RetryOption.override(GateId.NO_CLIENT_DATA));
+        boolean failing = host.observation().unit().filter(UnitState::isInRestartLoop).isPresent();
+        boolean obsolete = host.hasDetected(target) || host.observation().cluster().quorum() == Quorum.LOST
+                || (host.monitors(target) && host.data().owner().findOwner(target).isEmpty());
+        return host.isEtcdDown() || failing || obsolete || host.data().isStandalone()
+                ? pass("No cluster that is kept depends on this host's etcd.")
+                : fail("etcd is running, and may be a member of a cluster that has other members.", LEAVE_FIRST,
+                        new NextStep("If no cluster needs it, stop it, then retry the join", host.manualCommands().stop()).optional());
     }
 
     /** Passes if the member to replace is unambiguous, and is either a serving voter or safe to remove first. */
@@ -375,14 +309,11 @@ public final class JoinGates {
         }
         Member first = unhealthy.get(0);
         NextStep hostLostStep = context.replace().isEmpty() && unhealthy.size() == 1
-                ? context.replaceStep("To replace it with this host", first)
-                : new NextStep(
-                                "If it is permanently lost",
-                                "etcd-agentctl remove " + first.id().hex())
+                ? Steps.replace(context.cluster(), first).withPurpose("To replace it with this host") : Steps.remove("If it is permanently lost", first.id())
                         .on(Scope.HEALTHY_HOST);
         return fail(
                         others.describeUnhealthyVoters(),
-                        others.diagnoseUnhealthyVoters(),
+                        GateMessages.runOn(unhealthy, "etcd-agentctl diagnose"),
                         hostLostStep.onlyIf(Condition.HOST_LOST))
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
@@ -406,7 +337,9 @@ public final class JoinGates {
                         .filter(EtcdVersion::supportsLearners)
                         .isEmpty())
                 .findFirst();
-        if (oldVersion.isPresent()) {
+        // A former member has no other way back, so it is added as a voter.
+boolean returning = context.host().hasDetected(context.cluster()) || context.host().monitors(context.cluster());
+if (oldVersion.isPresent() && !returning) {
             return fail(
                     "The cluster runs etcd " + oldVersion.get()
                             + ", which does not support learners, so a failed join could cause a loss of quorum.",
@@ -487,16 +420,5 @@ public final class JoinGates {
                                 context.host().joinSupport() instanceof JoinSupport.Supported
                                         ? GateId.UNIQUE_MEMBER
                                         : GateId.ETCD_BINARY);
-    }
-
-    private static GateResult diskSpace(DataState data) {
-        NextStep checkSpace = new NextStep("To check the free space", "df -h");
-        if (!(data instanceof DataState.Movable space)) {
-            return fail("Cannot determine the free space of the data directory.", checkSpace)
-                    .withCause(GateId.DATA_DIRECTORY);
-        }
-        String evidence = "The new data needs " + FileSize.format(space.requiredBytes()) + " ("
-                + FileSize.format(space.freeBytes()) + " free).";
-        return space.freeBytes() >= space.requiredBytes() ? pass(evidence) : fail(evidence, checkSpace);
     }
 }

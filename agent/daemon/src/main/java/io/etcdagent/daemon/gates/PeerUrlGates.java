@@ -71,6 +71,14 @@ public final class PeerUrlGates {
     }
 
     private static Gate<StopContext> adapt(Gate<StopContext> gate) {
+if (gate.id() == GateId.CLUSTER_REACHABLE) {
+// A split ends when the other hosts join, which they cannot while the only member has a wrong address.
+return Gate.hard(gate.id(), context -> {
+ClusterView cluster = context.observation().cluster();
+boolean alone = cluster.observations().size() == 1;
+return StopGates.clusterReachable(alone ? cluster.withOtherClusters(List.of()) : cluster);
+});
+}
         return gate.id() == GateId.NO_OTHER_DISRUPTION ? Gate.hard(gate.id(), context -> RemovalGates.noOtherDisruption(context.record())) : gate;
     }
 

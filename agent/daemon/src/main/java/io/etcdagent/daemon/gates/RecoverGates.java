@@ -1,11 +1,10 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
-import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
-import static io.etcdagent.daemon.gates.GateMessages.UNLOCK;
 import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
@@ -17,19 +16,15 @@ import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.assessment.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.ShellWords;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -42,7 +37,7 @@ import java.util.stream.Collectors;
 /** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
 
-    public static final NextStep RUN_DIAGNOSE = new NextStep("To see how to fix this", "etcd-agentctl diagnose");
+    
 
     private static final String RELOAD_SETTINGS_COMMAND = "systemctl restart etcd-agent";
 
@@ -55,15 +50,14 @@ public final class RecoverGates {
             hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluateOthers(RecoverGates::quorumAfterStop)),
             soft(
                     GateId.NO_ALARM,
-                    context -> StopGates.noAlarm(context.cluster(), Set.of()).withAdvice(RUN_DIAGNOSE)),
+                    context -> StopGates.noAlarm(context.cluster(), Set.of())),
             hard(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(RecoverGates::noLearnerJoining)),
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
-            hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
+            hard(GateId.NO_OTHER_DISRUPTION, context -> StopGates.noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())),
             hard(GateId.ETCD_BINARY, RecoverGates::etcdBinary),
             hard(GateId.DATA_DIRECTORY, context -> dataDirectory(context.data())),
-            hard(GateId.DISK_SPACE, context -> diskSpace(context.data())),
-            soft(GateId.DATA_UNUSABLE, context -> dataUnusable(context.cause())));
+            hard(GateId.DISK_SPACE, context -> diskSpace(context.data())));
 
     private RecoverGates() {}
 
@@ -80,7 +74,7 @@ public final class RecoverGates {
             Optional<ConfiguredMember> configuredMember,
             JoinSupport joinSupport,
             DataState data,
-            FailureCause cause,
+            
             ManualCommands manualCommands) {
 
         private ClusterView cluster() {
@@ -106,7 +100,7 @@ public final class RecoverGates {
                     return evaluator.apply(new OtherMembers(list, membership.entry(), cluster()));
                 }
             }
-            return fail("Cannot determine the other members.", CHECK_HEALTH).withCause(GateId.MEMBER_IDENTIFIED);
+            return fail("Cannot determine the other members.").withCause(GateId.MEMBER_IDENTIFIED);
         }
     }
 
@@ -151,50 +145,14 @@ public final class RecoverGates {
         record Immovable(String reason, String remedy) implements DataState {}
     }
 
-    /** The diagnosed cause of the local member's failure. */
-    public sealed interface FailureCause {
-
-        /** The member's data is unusable, and replacing the member fixes the problem. */
-        record Recoverable(String id, String description) implements FailureCause {}
-
-        /** A new member would have the same problem. */
-        record NotRecoverable(String id, String description) implements FailureCause {}
-
-        /** Replacing the member may fix the problem, but the operator must decide. */
-        record OperatorDecision(String id, String description, List<NextStep> nextSteps) implements FailureCause {}
-
-        /** The member is running but does not catch up. The operator must decide whether to replace it. */
-        record Stalled(String description) implements FailureCause {}
-
-        /** The diagnosis found no known cause. */
-        record Unknown(String description) implements FailureCause {}
-    }
+    
 
     /** Passes if the member list can be trusted. The local member need not be alive or listed. */
     private static GateResult clusterReachable(RecoverContext context) {
         ClusterView cluster = context.cluster();
-        if (cluster.members().isPresent()
-                && cluster.isListStale()
-                && cluster.clusterMismatch().isEmpty()) {
-            // The members may have a quorum but reject this agent's requests.
-            return fail(
-                    "The cluster has no quorum, so no member can be removed or added. Quorum was last confirmed "
-                            + cluster.listAge().toSeconds() + " s ago.",
-                    "Find the cause before deciding whether to wait or to rebuild.",
-                    RUN_DIAGNOSE);
-        }
-        return StopGates.checkMemberList(cluster, context.manualCommands().unit())
-                .map(failure -> failure.withAdvice(RUN_DIAGNOSE))
+        return StopGates.checkMemberList(cluster)
                 .orElseGet(() -> pass("Cluster "
                         + cluster.members().orElseThrow().clusterId().hex() + " has a quorum without this member."));
-    }
-
-    private static GateResult noOtherDisruption(RecordState record) {
-        GateResult result = StopGates.noOtherDisruption(record);
-        return record instanceof RecordState.OwnedByOther other
-                ? result.withAdvice(
-                        new NextStep("To repair that member first", "etcd-agentctl diagnose").on(other.host()), UNLOCK)
-                : result;
     }
 
     /** Passes if this node has exactly one entry in the member list, or if its entry was removed. */
@@ -204,7 +162,7 @@ public final class RecoverGates {
         }
         ConfiguredMember local = configuredMember.get();
         if (cluster.members().isEmpty()) {
-            return fail("Cannot look up " + local.name() + ": no member list is available.", CHECK_HEALTH)
+            return fail("Cannot look up " + local.name() + ": no member list is available.")
                     .withCause(GateId.CLUSTER_REACHABLE);
         }
         Membership membership = local.findIn(cluster.members().get());
@@ -224,49 +182,28 @@ public final class RecoverGates {
     }
 
     /**
-     * Passes if the member does not respond and its unit is down or crash-looping, or if it is stalled. A serving
-     * member is never replaced.
+     * Passes unless the member serves or may be serving. An etcd that runs in its unit is stopped, after which the
+     * member's ports must be closed. They are not if this host is a clone of the one that runs the member.
      */
     private static GateResult memberDead(OtherMembers others, RecoverContext context) {
-        HealthObservation observation = context.observation();
+        ClusterView cluster = context.cluster();
         String label = others.local().map(Member::label).orElse("The local member");
-        if (context.cause() instanceof FailureCause.Stalled && context.isRunningOutsideQuorum()) {
+        if (others.local().filter(cluster::isServing).isPresent()) {
+            return fail(label + " is serving requests.", new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop").optional());
+        }
+        Optional<MemberObservation> probe = others.local().map(Member::id).flatMap(cluster::observation);
+        if (probe.filter(MemberObservation::rejectsAgent).isPresent()) {
+            return fail(label + " rejects this agent, but may be serving other clients.");
+        }
+        UnitState unit = context.observation().unit().orElse(null);
+        if (unit == null) {
+            return StopGates.unitState(context.observation(), context.manualCommands()).withCause(GateId.UNIT_STATE);
+        }
+        if (!unit.isDown() && !unit.isAutoRestarting()) {
             return pass(label + " is running but is not serving requests. It would be stopped.");
         }
-        NextStep stop = new NextStep(
-                        "To replace the member anyway, stop it first",
-                        context.manualCommands().stop())
-                .optional();
-        Optional<MemberStatus> status = others.local().flatMap(others::status);
-        if (status.isPresent()) {
-            return fail(
-                    label + " is running (applied index " + status.get().raftAppliedIndex() + ").",
-                    NextStep.diagnose(),
-                    stop);
-        }
-        if (observation.unit().isEmpty()) {
-            return StopGates.unitState(observation, context.manualCommands()).withCause(GateId.UNIT_STATE);
-        }
-        UnitState unit = observation.unit().get();
-        boolean starting = unit.activeState() == UnitState.ActiveState.ACTIVATING && !unit.isAutoRestarting();
-        boolean running = unit.isActive() || starting;
-        Liveness liveness = others.local().map(context.cluster()::liveness).orElse(null);
-        if (liveness == Liveness.ALIVE) {
-            String evidence = label + " is not responding to this agent, but a process is listening on its address.";
-            return running
-                    ? fail(evidence, NextStep.diagnose(), stop)
-                    : fail(
-                            evidence,
-                            "The unit is down, so stop that process.",
-                            new NextStep("To find the process", "ss -ltnp"));
-        }
-        boolean crashLooping = unit.restarts() > 0 && liveness != Liveness.UNKNOWN;
-        return running && !crashLooping
-                ? fail(
-                        label + " is not responding, but its unit is " + unit.describe()
-                                + ". The member may still be starting or waiting for its peers.",
-                        NextStep.diagnose(),
-                        stop)
+        return probe.filter(member -> member.liveness() == Liveness.ALIVE).isPresent()
+                ? fail("The unit is down, but a process is listening on the address of " + label + ".", "The member may be running outside its unit or on another host.", new NextStep("To find a local process", "ss -ltnp"))
                 : pass(label + " is not responding, and its unit state is " + unit.describe() + ".");
     }
 
@@ -277,34 +214,19 @@ public final class RecoverGates {
      */
     private static GateResult quorumAfterStop(OtherMembers others) {
         List<Member> voters = others.voters();
-        if (others.hasQuorum()) {
-            return pass(
-                    voters.size() > 1
-                            ? others.describeQuorum()
-                            : "The cluster has one voter, " + labels(voters)
-                                    + ", which is normal after a rebuild. Once this node has joined, both voters are required until a third one joins.");
-        }
+        if (others.hasQuorum()) { return pass(others.describeQuorum()); }
         if (voters.isEmpty()) {
             return fail(
-                    "This member is the only voter, so there is no other copy of the data to recover from.",
-                    new NextStep(
-                                    "To restore a backup and lose all writes made after it",
-                                    "etcd-agentctl rebuild --backup FILE")
-                            .onlyIf(Condition.LOSS_ACCEPTED));
+                    "This member is the only voter, so there is no other copy of the data to recover from.");
         }
         if (voters.size() < others.memberList().quorum()) {
             return fail(
                     "The cluster has two voters. " + labels(voters)
-                            + " alone is not a quorum and cannot remove or add a member.",
-                    "Start this member with its own data if an intact copy exists.",
-                    new NextStep("Otherwise", "etcd-agentctl rebuild")
-                            .on(voters.get(0).hostName())
-                            .onlyIf(Condition.QUORUM_LOST));
+                            + " alone is not a quorum and cannot remove or add a member.");
         }
         return others.checkLostWrites()
                 .orElseGet(() -> fail(
-                        others.describeQuorum() + " " + others.describeUnhealthyVoters(),
-                        others.repairUnhealthyVoters()));
+                        others.describeQuorum() + " " + others.describeUnhealthyVoters()));
     }
 
     /**
@@ -314,7 +236,7 @@ public final class RecoverGates {
         List<Member> joiningMembers = others.all().stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .toList();
-        return StopGates.noMemberJoining(joiningMembers).withAdvice(RUN_DIAGNOSE);
+        return StopGates.noMemberJoining(joiningMembers);
     }
 
     /** Passes if the other members agree on a leader other than the local member. */
@@ -412,7 +334,7 @@ public final class RecoverGates {
     }
 
     /** Passes if there is room for the snapshot, and for the new data in addition to the old data. */
-    private static GateResult diskSpace(DataState data) {
+    static GateResult diskSpace(DataState data) {
         NextStep checkSpace = new NextStep("To check the free space", "df -h");
         if (!(data instanceof DataState.Movable space)) {
             return fail("Cannot determine the free space of the data directory.", checkSpace)
@@ -420,43 +342,13 @@ public final class RecoverGates {
         }
         String evidence =
                 "The new data needs " + FileSize.format(space.requiredBytes()) + " in addition to the old data ("
-                        + FileSize.format(space.freeBytes()) + " free). The snapshot needs "
-                        + FileSize.format(space.snapshotRequiredBytes())
-                        + " (" + FileSize.format(space.snapshotFreeBytes()) + " free).";
+                        + FileSize.format(space.freeBytes()) + " free).";
+if (space.snapshotRequiredBytes() > 0) { evidence += " The snapshot needs " + FileSize.format(space.snapshotRequiredBytes()) + " (" + FileSize.format(space.snapshotFreeBytes()) + " free)."; }
         return space.freeBytes() >= space.requiredBytes() && space.snapshotFreeBytes() >= space.snapshotRequiredBytes()
                 ? pass(evidence)
                 : fail(
                         evidence,
                         "Free up disk space on this node. Previous recoveries leave old data in the data directory (*.removed-*) and snapshots in the agent's state directory.",
                         checkSpace);
-    }
-
-    /** Passes if the diagnosis recommends a recovery. This gate is soft because the diagnosis can be incomplete. */
-    private static GateResult dataUnusable(FailureCause cause) {
-        if (cause instanceof FailureCause.Recoverable recoverable) {
-            return pass("Diagnosis (" + recoverable.id() + "): " + recoverable.description());
-        }
-        if (cause instanceof FailureCause.OperatorDecision decision) {
-            return fail(
-                    "Diagnosis (" + decision.id() + "): " + decision.description(),
-                    decision.nextSteps().toArray(NextStep[]::new));
-        }
-        if (cause instanceof FailureCause.Stalled stalled) {
-            return fail(
-                    "Diagnosis (" + DiagnosisId.MEMBER_STALLED.wireName() + "): " + stalled.description()
-                            + " It may still catch up, or it may have writes that the cluster lacks.",
-                    RUN_DIAGNOSE);
-        }
-        if (cause instanceof FailureCause.NotRecoverable notRecoverable) {
-            return fail(
-                    "Diagnosis (" + notRecoverable.id() + "): " + notRecoverable.description()
-                            + " Replacing the member would not fix that.",
-                    RUN_DIAGNOSE);
-        }
-        return fail(
-                        ((FailureCause.Unknown) cause).description(),
-                        "Use --override data-unusable only if you know that its data is lost.",
-                        NextStep.diagnose())
-                .withRetry(RetryOption.override(GateId.DATA_UNUSABLE));
     }
 }

@@ -163,7 +163,7 @@ public final class StopGates {
     /**
      * Passes if the member list can be trusted and contains the local member, and all responses are from one cluster.
      */
-    private static GateResult clusterReachable(ClusterView cluster) {
+    static GateResult clusterReachable(ClusterView cluster) {
         Optional<GateResult> failure = cluster.describeOtherClusters().map(conflict -> fail(conflict))
                 .or(() -> checkClientTls(cluster))
                 .or(() -> checkMemberList(cluster));

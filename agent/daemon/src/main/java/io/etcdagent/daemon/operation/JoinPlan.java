@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param target the cluster to join
  * @param origin the agent's previous cluster, or null if there was none
  * @param replaced the member that this host replaces, if any
- * @param startOnUndo whether an undo starts etcd, because etcd was running before the join
+ * @param startOnUndo whether an undo starts etcd, because it was running as a cluster of its own
  * @param unblockOnUndo whether an undo removes the start inhibitor, because etcd had data and was allowed to start
  *     before the join
  */
@@ -49,9 +49,5 @@ public record JoinPlan(
     /** Returns the member to remove after the new one has been verified. */
     public Optional<ReplacedMember> liveMember() {
         return Optional.ofNullable(replaced).filter(ReplacedMember::live);
-    }
-
-    public JoinPlan withUndoSteps(boolean start, boolean unblock) {
-        return new JoinPlan(target, origin, replaced, start, unblock);
     }
 }

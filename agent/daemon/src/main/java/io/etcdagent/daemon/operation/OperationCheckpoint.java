@@ -2,7 +2,6 @@ package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.OperationKind;
@@ -32,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  * @param hook the hook to run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
  * @param join the plan of a join
- * @param origin the cluster that the agent used before a recovery switched it to a rebuilt one
+ * @param oldDataRedundant whether the cluster is known to have every write in the data that is being replaced
  * @param previous an unfinished operation that is restored if this one has no effect; only a recovery or a rebuild can
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
@@ -58,7 +57,7 @@ public record OperationCheckpoint(
         String startedAt,
         @Nullable ReplacementPlan replacement,
         @Nullable JoinPlan join,
-        @Nullable PersistedMembers origin,
+        boolean oldDataRedundant,
         @Nullable OperationCheckpoint previous,
         @Nullable Baseline baseline,
         @Nullable String holdDownReason,
@@ -118,7 +117,7 @@ public record OperationCheckpoint(
                 startedAt,
                 /* replacement= */ null,
                 /* join= */ null,
-                /* origin= */ null,
+                /* oldDataRedundant= */ false,
                 /* previous= */ null,
                 /* baseline= */ null,
                 /* holdDownReason= */ null,
@@ -145,9 +144,9 @@ public record OperationCheckpoint(
         return copy(builder -> builder.join = plan);
     }
 
-    public OperationCheckpoint withOrigin(PersistedMembers members) {
-        return copy(builder -> builder.origin = members);
-    }
+    public OperationCheckpoint withOldDataRedundant(boolean redundant) {
+ return copy(builder -> builder.oldDataRedundant = redundant);
+}
 
     OperationCheckpoint withPrevious(@Nullable OperationCheckpoint unfinished) {
         return copy(builder -> builder.previous = unfinished);
@@ -260,7 +259,7 @@ public record OperationCheckpoint(
         private @Nullable String previousInvocationId;
         private @Nullable ReplacementPlan replacement;
         private @Nullable JoinPlan join;
-        private @Nullable PersistedMembers origin;
+        private boolean oldDataRedundant;
         private @Nullable OperationCheckpoint previous;
         private @Nullable Baseline baseline;
         private @Nullable String holdDownReason;
@@ -273,7 +272,7 @@ public record OperationCheckpoint(
             this.previousInvocationId = source.previousInvocationId;
             this.replacement = source.replacement;
             this.join = source.join;
-            this.origin = source.origin;
+            this.oldDataRedundant = source.oldDataRedundant;
             this.previous = source.previous;
             this.baseline = source.baseline;
             this.holdDownReason = source.holdDownReason;
@@ -299,7 +298,7 @@ public record OperationCheckpoint(
                     source.startedAt,
                     replacement,
                     join,
-                    origin,
+                    oldDataRedundant,
                     previous,
                     baseline,
                     holdDownReason,

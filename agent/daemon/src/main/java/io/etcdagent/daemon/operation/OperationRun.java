@@ -425,7 +425,7 @@ public final class OperationRun {
     private boolean isForReplacedMember(Disruption disruption) {
         String memberId = disruption.memberId();
         JoinPlan join = checkpoint.join();
-        if (request.kind() == OperationKind.RECOVER && node.isOriginOf(disruption)) {
+        if ((request.kind() == OperationKind.RECOVER || join != null) && node.isOriginOf(disruption)) {
             return true;
         }
         // After a switch to another cluster, the node has a different member ID than the checkpoint.
@@ -484,11 +484,6 @@ public final class OperationRun {
         return checkpoint.baselineOrNone().unitDown()
                 || (previous != null && previous.keepsMemberDown())
                 || (record != null && record.disruption().isKeepingMemberDown());
-    }
-
-    /** Returns whether the unit was down at the start of the last phase before the stop. */
-    public boolean wasUnitDown() {
-        return checkpoint.baselineOrNone().unitDown();
     }
 
     /** An operation owns the record that it wrote. A start also owns any record of the local member. */

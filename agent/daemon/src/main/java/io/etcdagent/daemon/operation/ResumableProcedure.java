@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import java.util.Optional;
 
@@ -20,5 +21,5 @@ public interface ResumableProcedure extends Procedure {
      *
      * @throws CoordinationException if the disruption record cannot be read or removed
      */
-    void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException;
+    void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException, UnitException;
 }

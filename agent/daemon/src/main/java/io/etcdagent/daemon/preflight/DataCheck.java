@@ -1,12 +1,11 @@
 package io.etcdagent.daemon.preflight;
 
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.NextStart;
-import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
@@ -14,14 +13,11 @@ import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
-import io.etcdagent.datadir.wal.WalRecord;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
-import java.nio.file.NotDirectoryException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -174,11 +170,11 @@ final class DataCheck {
     }
 
     private static boolean hasWal(Path directory) throws IOException {
-        try {
-            return !MemberFiles.segments(directory).isEmpty();
-        } catch (NoSuchFileException | NotDirectoryException e) {
-            return false;
+        LocalData data = LocalData.read(directory);
+        if (data.isUnreadable()) {
+            throw new IOException("cannot open the WAL in " + directory);
         }
+        return !data.isAbsent();
     }
 
     /** Returns whether an operator has added this node to the cluster manually and configured etcd to join. */
@@ -214,34 +210,26 @@ final class DataCheck {
      * Checks that the data belongs to this member. With another cluster's data, etcd would serve the wrong data to
      * clients. With another member's data, that member could vote twice.
      */
-    private static List<PreflightFinding> checkOwner(DataDirectory data, NextStart nextStart, ClusterView cluster)
-            throws IOException {
-        Path directory = data.walPath();
-        // Without readable metadata, etcd exits harmlessly.
-        Optional<WalRecord.Metadata> metadata = data.readMetadata();
-        if (metadata.isEmpty() || cluster.members().isEmpty()) {
-            return List.of();
-        }
-        ClusterId clusterId = new ClusterId(metadata.get().clusterId());
-        MemberId memberId = new MemberId(metadata.get().memberId());
-        ClusterId expectedClusterId = cluster.members().get().clusterId();
-        if (!clusterId.equals(expectedClusterId)) {
+    private static List<PreflightFinding> checkOwner(DataDirectory data, NextStart nextStart, ClusterView cluster) {
+Path directory = data.walPath();
+// Without readable metadata, etcd exits harmlessly.
+LocalData local = LocalData.read(directory);
+if (local.isForeignTo(cluster)) {
             return List.of(new PreflightFinding(
                     Kind.WRONG_DATA,
-                    "The data in " + directory + " belongs to cluster " + clusterId.hex()
-                            + ", but this node belongs to cluster " + expectedClusterId.hex() + ".",
+                    "The data in " + directory + " belongs to cluster " + local.cluster().orElseThrow().hex()
+                            + ", but this node belongs to cluster " + cluster.members().orElseThrow().clusterId().hex() + ".",
                     
                             "Check data-dir and the mounted disk"));
         }
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();
-        Member owner = cluster.find(memberId).orElse(null);
-        boolean ownerIsRemote = owner != null && owner.peerUrls().stream().noneMatch(urls::contains);
-        boolean localIdDiffers = !cluster.localId().orElse(memberId).equals(memberId);
-        return ownerIsRemote && localIdDiffers
+        Member owner = local.findOwner(cluster).orElse(null);
+boolean localIdDiffers = !cluster.localId().map(local::belongsTo).orElse(true);
+return owner != null && owner.peerUrls().stream().noneMatch(urls::contains) && localIdDiffers
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
-                        "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
+                        "The data in " + directory + " belongs to another member, " + owner.label() + ".",
                         "Check data-dir and the mounted disk"))
                 : List.of();
     }
@@ -259,24 +247,6 @@ final class DataCheck {
         } catch (IOException | CorruptionException e) {
             log.debug("Cannot read the cluster version from the database file: {}", e.toString());
             return Optional.empty();
-        }
-    }
-
-    /** Returns whether the local data is known to belong to a cluster other than the given one. */
-    static boolean belongsToOtherCluster(EtcdSettings settings, ClusterView cluster) {
-        try {
-            Optional<ClusterId> owner = new DataDirectory(
-                            settings.dataDirectory().value(),
-                            Optional.of(settings.walDirectory().value()))
-                    .readMetadata()
-                    .map(metadata -> new ClusterId(metadata.clusterId()));
-            return owner.isPresent()
-                    && cluster.members()
-                            .filter(list -> !list.clusterId().equals(owner.get()))
-                            .isPresent();
-        } catch (IOException e) {
-            log.debug("Cannot read the metadata of the WAL: {}", e.toString());
-            return false;
         }
     }
 

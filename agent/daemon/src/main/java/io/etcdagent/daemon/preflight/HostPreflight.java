@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.preflight;
 
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.discovery.ConfigFile;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
@@ -341,7 +342,7 @@ public final class HostPreflight implements Preflight {
     private static Optional<EtcdVersion> clusterVersion(NextStart nextStart, ClusterView cluster) {
         return DataCheck.storedClusterVersion(nextStart.settings())
                 // The data of another cluster is moved aside before this node joins.
-                .filter(stored -> !DataCheck.belongsToOtherCluster(nextStart.settings(), cluster))
+                .filter(stored -> !LocalData.read(nextStart.settings().walDirectory().value()).isForeignTo(cluster))
                 // A new cluster reports 3.0 until its members have agreed on a version.
                 .filter(stored -> stored.minor() > 0)
                 .or(() -> cluster.statuses()

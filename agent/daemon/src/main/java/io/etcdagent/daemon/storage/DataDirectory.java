@@ -1,17 +1,12 @@
 package io.etcdagent.daemon.storage;
 
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.datadir.wal.LockTable;
-import io.etcdagent.datadir.wal.WalReader;
-import io.etcdagent.datadir.wal.WalRecord;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
-import java.nio.file.NotDirectoryException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -57,11 +52,7 @@ public final class DataDirectory {
     private static final Pattern ANY_NAME = Pattern.compile(".*");
     private static final int MAX_REASON_BYTES = 1024;
 
-    /** Skips the lock check, which takes 10 ms. The WAL header never changes, so it is safe to read while etcd runs. */
-    private static final LockTable NO_LOCKS = new LockTable(Path.of("/dev/null"));
-
-    /** The metadata record follows the checksum record at the start of each segment. */
-    private static final int MAX_HEADER_RECORDS = 3;
+    
 
     private final Path directory;
     private final Path wal;
@@ -109,20 +100,6 @@ public final class DataDirectory {
             paths.add(wal);
         }
         return paths;
-    }
-
-    /** Returns the member and cluster IDs in the WAL, or empty if the WAL is missing, inaccessible or corrupt. */
-    public Optional<WalRecord.Metadata> readMetadata() throws IOException {
-        try (WalReader reader = WalReader.open(wal, NO_LOCKS)) {
-            for (int i = 0; i < MAX_HEADER_RECORDS; i++) {
-                if (reader.next().orElse(null) instanceof WalRecord.Metadata metadata) {
-                    return Optional.of(metadata);
-                }
-            }
-        } catch (NoSuchFileException | NotDirectoryException | AccessDeniedException e) {
-            log.debug("Cannot read the metadata of the WAL: {}", e.toString());
-        }
-        return Optional.empty();
     }
 
     /**

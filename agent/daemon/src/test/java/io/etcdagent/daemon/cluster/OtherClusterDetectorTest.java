@@ -8,7 +8,6 @@ import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
@@ -17,7 +16,6 @@ import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.net.URI;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -29,43 +27,8 @@ class OtherClusterDetectorTest {
     private static final URI M2_URL =
             ClusterFixture.member(2, "m2", false).clientUrls().get(0);
 
-    /** The clusters that the agent switched to. */
-    private final List<MemberList> switchedClusters = new ArrayList<>();
-
-    /** Simulates a cluster without a quorum, while another cluster with the given member name is live at m2's URL. */
-    private OtherClusterDetector withOtherClusterAtM2(String name) {
-        MemberList other = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(2, name, false)));
-        ClusterFixture fixture =
-                ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(1));
-        return newDetector(fixture, endpoint -> (proxy, method, arguments) -> {
-            if (!endpoint.equals(M2_URL)) {
-                throw new EtcdException(EtcdException.Kind.UNREACHABLE, "refused");
-            }
-            return method.getName().equals("members") ? other : null;
-        });
-    }
-
     @Test
-    void switchToRebuiltCluster_rebuiltCluster_switches() {
-        OtherClusterDetector otherClusters = withOtherClusterAtM2("m2");
-        MemberList rebuilt = otherClusters.findRebuiltCluster().orElseThrow();
-        assertEquals(new ClusterId(0x1f), rebuilt.clusterId());
-        assertEquals(List.of(), switchedClusters);
-
-        otherClusters.switchToRebuiltCluster();
-
-        assertEquals(List.of(rebuilt), switchedClusters);
-    }
-
-    @Test
-    void switchToRebuiltCluster_unrelatedCluster_doesNotSwitch() {
-        withOtherClusterAtM2("unrelated").switchToRebuiltCluster();
-
-        assertEquals(List.of(), switchedClusters);
-    }
-
-    @Test
-    void annotate_forkWithSameClusterId_detectsSplit() {
+void annotate_forkWithSameClusterId_detectsSplit() {
         ClusterFixture fixture = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
         MemberList fullList = fixture.cluster().members().orElseThrow();
         MemberList fork = new MemberList(ClusterFixture.CLUSTER_ID, List.of(ClusterFixture.member(2, "m2", false)));
@@ -182,9 +145,7 @@ class OtherClusterDetectorTest {
                 connections,
                 List.of(),
                 fixture::cluster,
-                switchedClusters::add,
-                fixture::observation,
-                id -> RollbackDetector.HighWaterMark.NONE,
+                members -> {}, members -> fixture.cluster(),
                 new FakeTime(System::nanoTime));
     }
 }

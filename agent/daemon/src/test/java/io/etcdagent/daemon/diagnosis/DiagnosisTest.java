@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.daemon.cluster.Quorum;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.crashLooping;
@@ -68,7 +69,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -592,14 +592,14 @@ final class DiagnosisTest {
     }
 
     @Test
-    void diagnose_removedMemberWithUnreadWal_requiresOperatorDecisionUnlessRemovalWasApplied() {
+    void diagnose_removedMember_requiresOperatorDecisionIfWritesMayBeLost() {
         EvidenceFixture removed = crashLooping(3, 0).cluster(cluster -> cluster.removed(1));
 
         assertFindings(
                 List.of(REMOVED),
                 RecoveryAdvice.OPERATOR_DECISION,
-                removed.storedMembers(Set.of(ClusterFixture.id(1), ClusterFixture.id(2), ClusterFixture.id(3))));
-        assertRecoverable(List.of(REMOVED), removed.storedMembers(Set.of(ClusterFixture.id(2), ClusterFixture.id(3))));
+                removed.uniqueWrites(UniqueWrites.Level.POSSIBLE));
+        assertRecoverable(List.of(REMOVED), removed.uniqueWrites(UniqueWrites.Level.NONE));
     }
 
     /** A removed member exits with status 0, so its unit looks stopped unless systemd restarts it. */

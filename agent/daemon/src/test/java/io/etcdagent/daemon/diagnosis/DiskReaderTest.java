@@ -102,7 +102,7 @@ final class DiskReaderTest {
     void read_detectsMemberDataByFileNames() throws IOException {
         Path wal = Files.createDirectories(directory.resolve("member/wal"));
         Path snap = Files.createDirectories(directory.resolve("member/snap"));
-        Files.createFile(wal.resolve("0000000000000000-0000000000000000.wal"));
+        writeWal();
         Files.createFile(wal.resolve("0000000000000001-00000000000186a1.wal"));
         Files.createFile(wal.resolve("0.tmp"));
         Files.createFile(snap.resolve("db"));
@@ -197,7 +197,8 @@ final class DiskReaderTest {
                 diagnoseStoppedMember(LAST_INDEX));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         Files.write(segment, new byte[0]);
-        assertFinding(DiagnosisId.WAL_CORRUPT, "The WAL is corrupt: ", diagnoseStoppedMember(LAST_INDEX));
+        assertTrue(read(directory).data().isAbsent());
+assertEquals(RecoveryAdvice.RECOMMENDED, diagnoseStoppedMember(LAST_INDEX).findings().get(0).recovery());
     }
 
     /** Simulates a torn write, in which only the first sectors reached the disk. */
@@ -231,78 +232,8 @@ final class DiskReaderTest {
                 DiagnosisId.MEMBER_ID_MISMATCH, "The WAL belongs to member m2 ", diagnoseStoppedMember(LAST_INDEX));
     }
 
-    /** The cluster's commit index is far beyond the end of the local WAL in all of these cases. */
     @Test
-    void diagnose_removedMember_requiresDecisionIfClusterMayBeForked() throws IOException {
-        writeWal();
-        writeDatabase(1, 2, 3);
-        assertEquals(RecoveryAdvice.RECOMMENDED, adviceAfterRemoval(cluster -> {}));
-        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
-        assertEquals(
-                RecoveryAdvice.OPERATOR_DECISION,
-                adviceAfterRemoval(cluster -> cluster.removed(3).voter(4, "m4").voter(5, "m5")));
-    }
-
-    @Test
-    void diagnose_forkWhoseFirstMemberWasReplaced_requiresDecision() throws IOException {
-        writeWal();
-        writeDatabase(1, 4, 5);
-        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> {}));
-    }
-
-    /** The database file of etcd 3.5.16 still lists a joined or recovered member as a learner after its promotion. */
-    @Test
-    void diagnose_forkOfPromotedLearners_requiresDecision() throws IOException {
-        writeWal();
-        writeDatabase("{\"isLearner\":true}", 1, 2, 3);
-        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
-    }
-
-    @Test
-    void diagnose_forkAndMissingWal_requiresDecision() throws IOException {
-        writeWal();
-        Files.delete(segment);
-        writeDatabase(1, 2, 3);
-        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
-    }
-
-    @Test
-    void diagnose_unreadableMemberList_requiresDecisionIfOneMemberRemains() throws IOException {
-        writeWal();
-        writeDatabase("not JSON", 1, 2, 3);
-        assertEquals(RecoveryAdvice.RECOMMENDED, adviceAfterRemoval(cluster -> {}));
-        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
-    }
-
-    @Test
-    void diagnose_memberThatAppliedItsRemoval_isNotForked() throws IOException {
-        writeWal();
-        writeDatabase(2, 3);
-        assertEquals(RecoveryAdvice.RECOMMENDED, adviceAfterRemoval(cluster -> cluster.removed(3)));
-    }
-
-    private RecoveryAdvice adviceAfterRemoval(Consumer<ClusterFixture> otherChanges) {
-        EvidenceFixture fixture =
-                stopped().cluster(cluster -> cluster.removed(1)).cluster(otherChanges);
-        return diagnose(fixture, Map.of(), new FakeUnit()).findings().get(0).recovery();
-    }
-
-    private void writeDatabase(int... numbers) throws IOException {
-        writeDatabase("{}", numbers);
-    }
-
-    /** Writes a database file that lists these members, each with the same attributes. */
-    private void writeDatabase(String attributes, int... numbers) throws IOException {
-        List<Entry> members = Arrays.stream(numbers)
-                .mapToObj(number -> new Entry(ClusterFixture.id(number).hex(), attributes))
-                .toList();
-        Files.write(
-                directory.resolve("member/snap/db"),
-                new BoltFileWriter(4096, 16).inlineBucket("members", members).write());
-    }
-
-    @Test
-    void read_databaseCheckTimeout_isNotCached() throws IOException {
+void read_databaseCheckTimeout_isNotCached() throws IOException {
         writeWal();
         Files.write(
                 directory.resolve("member/snap/db"),

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.assessment.LocalData;
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.assessment.Assessment;
@@ -33,14 +35,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.function.Consumer;
 
 /** Builds evidence for member m1 of an initially healthy cluster led by m2. */
 public final class EvidenceFixture {
 
     static final Instant NOW = Instant.parse("2026-11-27T03:00:00Z");
-    static final Path DATA = Path.of("/var/lib/etcd");
+    static final LocalData PRESENT = new LocalData(LocalData.State.PRESENT, Optional.empty(), Optional.empty());
+static final Path DATA = Path.of("/var/lib/etcd");
     private static final long AMPLE_FREE_BYTES = 50_000_000_000L;
 
     private final ClusterFixture cluster;
@@ -58,7 +60,8 @@ public final class EvidenceFixture {
             DATA.toString(),
             "initial-advertise-peer-urls",
             ClusterFixture.peerUrl(1).toString()));
-    private Intent intent = Intent.NONE;
+    private UniqueWrites uniqueWrites = UniqueWrites.NONE;
+private Intent intent = Intent.NONE;
     private PreflightReport preflight = PreflightReport.PASSED;
     private List<String> currentLog = List.of();
     private List<String> previousLog = List.of();
@@ -104,8 +107,7 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.empty(),
-                Optional.empty(),
-                Set.of());
+                Optional.empty(), segments > 0 ? PRESENT : LocalData.NONE);
     }
 
     static DiskEvidence diskWithoutData(DirectoryState state) {
@@ -153,26 +155,10 @@ public final class EvidenceFixture {
                 Optional.of(wal),
                 Optional.empty(),
                 OptionalLong.empty(),
-                Optional.empty(),
-                Set.of()));
+                Optional.empty(), lastIndex > 0 ? PRESENT : LocalData.NONE));
     }
 
-    /** Gives m1 a WAL that was not read, and a database file that lists the given members. */
-    EvidenceFixture storedMembers(Set<MemberId> members) {
-        return disk(new DiskEvidence(
-                DATA,
-                DirectoryState.NOT_EMPTY,
-                DATA.resolve("member/wal"),
-                1,
-                true,
-                OptionalLong.empty(),
-                OptionalLong.of(AMPLE_FREE_BYTES),
-                Optional.empty(),
-                Optional.empty(),
-                OptionalLong.empty(),
-                Optional.empty(),
-                members));
-    }
+EvidenceFixture uniqueWrites(UniqueWrites.Level level) { uniqueWrites = new UniqueWrites(level, "Evidence."); return this; }
 
     EvidenceFixture diskUnknown() {
         disk = Optional.empty();
@@ -236,7 +222,7 @@ intent = Intent.KEEP_RUNNING;
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
                 Optional.empty(),
                 lastOperation,
-                new Context(intent, cluster.cluster(), preflight, Optional.empty(), Optional.empty()),
+                new Context(intent, cluster.cluster(), uniqueWrites, preflight, Optional.empty(), Optional.empty()),
                 new Marks(marks, Map.of()),
                 List.of());
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.ClusterView;
@@ -194,7 +195,7 @@ return new Diagnostics(
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         () -> Marks.NONE)
-                .diagnose(observation, new Context(Intent.NONE, observation.cluster(), PreflightReport.PASSED, Optional.empty(), Optional.empty()));
+                .diagnose(observation, new Context(Intent.NONE, observation.cluster(), UniqueWrites.NONE, PreflightReport.PASSED, Optional.empty(), Optional.empty()));
     }
 
     private HealthObservation observe() {

@@ -18,7 +18,6 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -142,8 +141,7 @@ final class ForgedLogTest {
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.of(50),
-                Optional.empty(),
-                Set.of());
+                Optional.empty(), EvidenceFixture.PRESENT);
 
         DiagnosisReport report = assertCause(
                 DiagnosisId.DATABASE_BEHIND_SNAPSHOT,

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.assessment.DataContents;
 import static io.etcdagent.daemon.testing.ClusterFixture.CLUSTER_ID;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
@@ -9,12 +10,11 @@ import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.gates.JoinGates.JoinContext;
-import io.etcdagent.daemon.gates.JoinGates.LocalData;
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -39,7 +39,8 @@ final class JoinGatesTest {
     private String name = "m9";
     private URI url = peerUrl(9);
     private Optional<String> replace = Optional.empty();
-    private LocalData data = new LocalData.None();
+    private DataContents data = new DataContents(LocalData.NONE, Optional.empty(), Optional.empty());
+private ClusterFixture own = ClusterFixture.of(3).noMemberList();
 
     @Test
     void check_voterDown_passesOnlyIfItIsReplaced() {
@@ -88,66 +89,63 @@ final class JoinGatesTest {
     }
 
     @Test
-    void check_learnersUnsupported_fails() {
+    void check_learnersUnsupported_passesOnlyForFormerMember() {
         cluster.version(2, "3.3.27");
         assertFailed(GateId.CAN_ADD_LEARNER);
-    }
+own.otherCluster(2, cluster.cluster().members().orElseThrow());
+assertFailed();
+}
 
-    @Test
-    void check_dataOfThisCluster_failsOnlyWhileItsMemberIsListed() {
-        data = new LocalData.Present(CLUSTER_ID, id(3), true, Optional.of("1 key"));
-        assertFailed(GateId.NOT_A_MEMBER);
-        data = new LocalData.Present(CLUSTER_ID, id(8), true, Optional.of("1 key"));
-        assertFailed();
-    }
+@Test
+void check_ownEntry_isReplacedUnlessItIsAliveElsewhere() {
+name = "m3"; url = peerUrl(3);
+assertFailed(GateId.UNIQUE_MEMBER);
+cluster.unreachable(3, Liveness.ALIVE);
+assertFailed(GateId.MEMBER_IDENTIFIED);
+cluster.unreachable(3, Liveness.DEAD);
+assertFailed();
+}
 
-    @Test
-    void check_memberOfOtherCluster_canBeOverriddenOnlyWhileStopped() {
-        unit = RUNNING;
-        data = new LocalData.Present(OTHER_CLUSTER, id(9), true, Optional.empty());
-        assertFailed(GateId.NOT_A_MEMBER, GateId.NO_CLIENT_DATA);
-        unit = STOPPED;
-        assertFailed(GateId.NO_CLIENT_DATA);
-    }
+@Test
+void check_runningMemberOfOtherCluster_passesOnlyForDetectedCluster() {
+data = dataOf(OTHER_CLUSTER);
+assertFailed();
+unit = RUNNING;
+assertFailed(GateId.NOT_A_MEMBER);
+own.otherCluster(2, cluster.cluster().members().orElseThrow());
+assertFailed();
+}
 
-    @Test
-    void check_unreadableData_fails() {
-        data = new LocalData.Unreadable("corrupt");
-        assertFailed(GateId.NO_CLIENT_DATA);
-        unit = RUNNING;
-        assertFailed(GateId.NOT_A_MEMBER, GateId.NO_CLIENT_DATA);
-        data = new LocalData.None();
-        assertFailed(GateId.NOT_A_MEMBER);
-    }
+@Test
+void check_runningListedMember_fails() {
+unit = RUNNING; data = dataOf(CLUSTER_ID); own = ClusterFixture.of(3);
+assertFailed(GateId.NOT_A_MEMBER);
+own.unreachable(1, Liveness.ALIVE);
+assertFailed(GateId.NOT_A_MEMBER);
+}
 
-    @Test
-    void check_restartLoop_passesOnlyWithoutData() {
-        unit = new UnitState(
-                UnitState.ActiveState.ACTIVATING,
-                "auto-restart",
-                Optional.empty(),
-                Optional.empty(),
-                0,
-                "exit-code",
-                1,
-                3);
-        data = new LocalData.None();
-        assertFailed();
+@Test
+void check_runningWithoutData_passesOnlyInRestartLoop() {
+unit = RUNNING;
+assertFailed(GateId.NOT_A_MEMBER);
+unit = new UnitState(UnitState.ActiveState.ACTIVATING, "auto-restart", Optional.empty(), Optional.empty(), 0, "exit-code", 1, 3);
+assertFailed();
+}
 
-        data = new LocalData.Unreadable("corrupt");
-        assertFailed(GateId.NOT_A_MEMBER, GateId.NO_CLIENT_DATA);
-    }
+private static DataContents dataOf(ClusterId clusterId) {
+return new DataContents(new LocalData(LocalData.State.PRESENT, Optional.of(clusterId), Optional.of(id(1))), Optional.empty(), Optional.empty());
+}
 
-    private void assertFailed(GateId... expected) {
+private void assertFailed(GateId... expected) {
         HostState host = new HostState(
-                cluster.unit(Optional.of(unit)).observation(),
+                own.unit(Optional.of(unit)).observation(),
                 ClusterFixture.configured(name, Optional.empty(), url),
                 new JoinSupport.Supported(Path.of("/usr/bin/etcd")),
                 data,
                 ClusterFixture.MANUAL_COMMANDS);
         JoinContext context = new JoinContext(
                 host,
-                Observations.endpoint(1),
+                
                 cluster.cluster(),
                 replace,
                 new RecordState.None(),

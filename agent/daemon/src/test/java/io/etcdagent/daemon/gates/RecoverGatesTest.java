@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.etcd.TlsFailure;
 import static io.etcdagent.daemon.testing.ClusterFixture.configured;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
@@ -10,7 +11,6 @@ import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
-import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
@@ -39,13 +39,13 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final Duration STALE_AGE = Duration.ofSeconds(10);
     private static final DataState MOUNT_POINT = new DataState.Immovable("/data is a mount point", "adapt");
     private static final JoinSupport CONTAINER = new JoinSupport.Unsupported("etcd.service runs etcd through podman");
-    private static final FailureCause UNKNOWN_CAUSE = new FailureCause.Unknown("The log shows no error.");
-    private static final FailureCause DISK_FULL = new FailureCause.NotRecoverable("no-space", "The disk is full.");
+    
+    
 
     RecoverGatesTest() {
         super("unit-state cluster-reachable member-identified member-dead quorum-after-stop"
                 + " no-alarm no-learner-joining one-leader no-other-disruption lock-available etcd-binary"
-                + " data-directory disk-space data-unusable");
+                + " data-directory disk-space");
     }
 
     private static ClusterFixture localDown() {
@@ -95,8 +95,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 failing(
                         localDown().data(new DataState.Immovable("location unknown", "check the settings")),
                         "data directory unknown",
-                        "data-directory disk-space"),
-                failing(localDown().cause(UNKNOWN_CAUSE), "failure cause unknown", "data-unusable"));
+                        "data-directory disk-space"));
     }
 
     static Stream<GateCase> table() {
@@ -113,13 +112,10 @@ class RecoverGatesTest extends AbstractGatesTest {
                 passing(localDown().unit(down), "unit inactive"),
                 passing(localDown().unit(unit(ActiveState.ACTIVE, 3)), "unit crash-looping"),
                 failing(
-                        localDown().unreachable(1, Liveness.ALIVE).unit(unit(ActiveState.ACTIVE, 3)),
+                        localDown().tlsFails(1, TlsFailure.CLIENT_REJECTED).unit(unit(ActiveState.ACTIVE, 3)),
                         "auto-restarted and rejects the agent",
                         "member-dead"),
-                failing(
-                        localDown().unreachable(1, Liveness.UNKNOWN).unit(unit(ActiveState.ACTIVE, 3)),
-                        "auto-restarted with unknown liveness",
-                        "member-dead"),
+                passing(localDown().reachable(1).readFails(1).unit(running), "stalled"),
                 failing(
                         localDown().unreachable(1, Liveness.ALIVE).unit(down),
                         "listening outside its unit",
@@ -127,8 +123,8 @@ class RecoverGatesTest extends AbstractGatesTest {
                 passing(localDown().unreachable(1, Liveness.UNKNOWN).unit(down), "unit inactive, packets dropped"),
                 failing(localDown().reachable(1), "member responds", "member-dead"),
                 failing(localDown().reachable(1).unit(down), "member responds, unit inactive", "member-dead"),
-                failing(localDown().unit(running), "member unreachable, unit active", "member-dead"),
-                failing(localDown().removed(1).unit(running), "member removed, unit active", "member-dead"));
+                passing(localDown().unit(running), "member unreachable, unit active"),
+                passing(localDown().removed(1).unit(running), "member removed, unit active"));
     }
 
     private static Stream<GateCase> identityCases() {
@@ -217,8 +213,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 failing(
                         localDown().data(movableData(GIB, GIB, GIB - 1, GIB)),
                         "one byte short for the snapshot",
-                        "disk-space"),
-                failing(localDown().cause(DISK_FULL), "cause not fixed by a recovery", "data-unusable"));
+                        "disk-space"));
     }
 
     @Override
@@ -233,7 +228,7 @@ class RecoverGatesTest extends AbstractGatesTest {
 
     @Test
     void check_allOverridden_onlySoftGatesPass() {
-        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.DATA_UNUSABLE);
+        Set<GateId> soft = Set.of(GateId.NO_ALARM);
         ClusterFixture allFailing = ClusterFixture.withFailedLocalMember(2)
                 .reachable(1)
                 .unit(Optional.empty())
@@ -246,7 +241,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 .record(new RecordState.Unknown("timed out"))
                 .joinSupport(CONTAINER)
                 .data(MOUNT_POINT)
-                .cause(UNKNOWN_CAUSE);
+                ;
         assertEquals(soft, Gate.overridable(RecoverGates.GATES));
         assertOverridden(soft, allFailing, Set.of(GateId.MEMBER_IDENTIFIED));
     }
@@ -274,23 +269,13 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().configured(settings(Optional.of(id(1)), 9)),
                 GateId.MEMBER_IDENTIFIED,
-                "Cannot identify the local member. " + m1,
-                "etcdctl member update 8000000000000001");
+                "Cannot identify the local member. " + m1);
         assertMessages(
                 localDown().reachable(1),
                 GateId.MEMBER_DEAD,
-                m1 + " is running (applied index " + ClusterFixture.COMMIT_INDEX,
-                "systemctl stop etcd-main.service");
-        assertMessages(
-                localDown().cause(DISK_FULL),
-                GateId.DATA_UNUSABLE,
-                "Diagnosis (no-space): The disk is full. Replacing the member would not fix that.",
-                "etcd-agentctl diagnose");
-        assertMessages(
-                localDown().cause(UNKNOWN_CAUSE),
-                GateId.DATA_UNUSABLE,
-                "The log shows no error.",
-                "--override data-unusable");
+                m1 + " is serving requests.", "etcd-agentctl stop");
+        
+        
     }
 
     @Test
@@ -298,19 +283,12 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 ClusterFixture.withFailedLocalMember(1),
                 GateId.QUORUM_AFTER_STOP,
-                "This member is the only voter, so there is no other copy of the data to recover from.",
-                "lose all writes made after it",
-                "etcd-agentctl rebuild --backup FILE");
+                "This member is the only voter, so there is no other copy of the data to recover from.");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2),
                 GateId.QUORUM_AFTER_STOP,
-                "m2 (8000000000000002) alone is not a quorum",
-                "run on m2: etcd-agentctl rebuild");
-        // The single voter forms a quorum and can add this node.
-        assertMessages(
-                ClusterFixture.withFailedLocalMember(2).removed(1),
-                GateId.QUORUM_AFTER_STOP,
-                "The cluster has one voter, m2 (8000000000000002), which is normal after a rebuild. Once this node has joined, both voters are required");
+                "m2 (8000000000000002) alone is not a quorum");
+        
     }
 
     @Test
@@ -319,14 +297,12 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().unreachable(3),
                 GateId.QUORUM_AFTER_STOP,
-                m3 + " is unreachable: refused.",
-                "etcd-agentctl diagnose");
+                m3 + " is unreachable: refused.");
         assertMessages(localDown().rolledBack(3), GateId.QUORUM_AFTER_STOP, m3 + " was rolled back");
         assertMessages(
                 localDown().listAge(Duration.ofMinutes(5)),
                 GateId.CLUSTER_REACHABLE,
-                "so no member can be removed or added. Quorum was last confirmed 300 s ago.",
-                "etcd-agentctl diagnose");
+                "The member list was last confirmed 300 s ago.");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),
                 GateId.QUORUM_AFTER_STOP,
@@ -337,8 +313,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().unstarted(4, true),
                 GateId.NO_LEARNER_JOINING,
-                "Members that have not finished joining: (unstarted) (8000000000000004).",
-                "etcd-agentctl diagnose");
+                "Members that have not finished joining: (unstarted) (8000000000000004).");
     }
 
     @Test

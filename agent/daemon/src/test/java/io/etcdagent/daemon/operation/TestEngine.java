@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
@@ -121,8 +122,7 @@ public final class TestEngine {
                 List.of(),
                 observer::observeCluster,
                 members -> {},
-                observer::observe,
-                id -> HighWaterMark.NONE,
+                members -> observer.observeCluster(),
                 time);
         MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
         RestoredData restoredData =
@@ -150,9 +150,7 @@ public final class TestEngine {
                                 memberData,
                                 FakeStagingEtcd.UNAVAILABLE,
                                 restoredData,
-                                otherClusters,
-                                Optional::empty,
-                                keys),
+                                new DataInspector(Optional::empty, connections, keys, id -> HighWaterMark.NONE), Optional::empty),
                         new RebuildProcedure(
                                 localEtcd,
                                 observer,

@@ -104,7 +104,7 @@ class JoinPathSimulationTest {
             OperationRequest replace = isMember(lastId) ? join.withMember(last.name()) : join;
             return switch (setup) {
                 case WIPED, TWO_WIPED -> recover;
-                case STOPPED -> RepairFixture.overriding(GateId.DATA_UNUSABLE, recover);
+                case STOPPED -> recover.withAcceptLoss(List.of(host.name()));
                 case NEW_HOST -> join;
                 case REPLACE_DEAD -> RepairFixture.overriding(GateId.HOST_LOST, replace);
                 case REPLACE_LIVE -> replace;

@@ -285,12 +285,11 @@ class OperationSimulationTest {
         }
 
         private void recover(SimulatedHost target, ClusterId clusterId) throws Exception {
-            Optional<EtcdData> oldData = target.data();
-            OperationRequest request = OperationRequest.of(OperationKind.RECOVER);
+            Optional<EtcdData> oldData = target.data(); OperationRequest request = target == host ? OperationRequest.of(OperationKind.RECOVER) : OperationRequest.of(OperationKind.JOIN).withEndpoint(host.agentEndpoint().toString());
             // After a fault, systemd may bootstrap a wiped member again, and its data then looks intact.
             run(
                     target,
-                    faults == Faults.RANDOM ? overriding(GateId.DATA_UNUSABLE, request) : request,
+                    faults == Faults.RANDOM ? request.withAcceptLoss(List.of(target.name())) : request,
                     () -> etcd.node(target.name()).hasQuorum()
                             && voters().contains(target.name())
                             && target.data().orElseThrow().clusterId().equals(clusterId)

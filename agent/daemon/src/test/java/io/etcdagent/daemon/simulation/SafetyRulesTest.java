@@ -372,7 +372,7 @@ class SafetyRulesTest {
                             "removeDeadMember();"),
                     new Mutation(
                             "operation/replace/MemberReplacement",
-                            "data.readMetadata().isEmpty() && data.startBlockReason().isEmpty()",
+                            "LocalData.read(data.walPath()).isAbsent() && data.startBlockReason().isEmpty()",
                             "false")),
             new Rule(
                     "a snapshot is saved before the dead member is removed",
@@ -403,7 +403,7 @@ class SafetyRulesTest {
             new Rule(
                     "a new member is added as a learner",
                     Simulation.JOIN_PATH,
-                    new Mutation("operation/replace/MemberReplacement", "extension.addsLearner(context);", "false;")),
+                    new Mutation("operation/replace/MemberReplacement", "context.supportsLearners();", "false;")),
             new Rule(
                     "an interrupted learner is removed before its data is deleted",
                     Simulation.INTERRUPTED_BOOTSTRAP,

@@ -19,7 +19,6 @@ import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
-import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
@@ -131,7 +130,7 @@ public final class ClusterFixture {
     private RecoverGates.JoinSupport joinSupport = new RecoverGates.JoinSupport.Supported(Path.of("/usr/bin/etcd"));
     private DataState data =
             new DataState.Movable(List.of(Path.of("/data/member")), 10L << 30, 1L << 30, 9L << 30, 2L << 30);
-    private FailureCause cause = new FailureCause.Recoverable("rolled-back", "The disk was rolled back.");
+    
 
     private ClusterFixture(int size, MemberId leader) {
         this.leader = leader;
@@ -403,11 +402,6 @@ public final class ClusterFixture {
         return this;
     }
 
-    public ClusterFixture cause(FailureCause failureCause) {
-        cause = failureCause;
-        return this;
-    }
-
     public ClusterFixture allowOutage() {
         allowOutage = true;
         return this;
@@ -436,7 +430,7 @@ public final class ClusterFixture {
 
     public RecoverGates.RecoverContext recoverContext() {
         return new RecoverGates.RecoverContext(
-                observation(), lock, record, configured, joinSupport, data, cause, MANUAL_COMMANDS);
+                observation(), lock, record, configured, joinSupport, data, MANUAL_COMMANDS);
     }
 
     public ClusterView cluster() {

@@ -91,14 +91,19 @@ public final class WalReader implements Closeable {
      * @throws NoSuchFileException if the directory is missing or has no segments
      */
     public static WalReader open(Path directory, LockTable locks) throws IOException {
-        List<String> names = MemberFiles.segments(directory);
+return open(directory, locks, Integer.MAX_VALUE);
+}
+
+/** Opens only the last segments, as if etcd had purged the others. */
+static WalReader open(Path directory, LockTable locks, int maxSegments) throws IOException {
+List<String> names = MemberFiles.segments(directory);
         if (names.isEmpty()) {
             throw new NoSuchFileException(directory.toString(), null, "no WAL segments found");
         }
         // Check the last two segments: during rotation, the new segment may not be locked yet.
         boolean live = names.subList(Math.max(0, names.size() - 2), names.size()).stream()
                 .anyMatch(name -> locks.isLocked(directory.resolve(name)));
-        return new WalReader(directory, live, names);
+        return new WalReader(directory, live, names.subList(Math.max(0, names.size() - maxSegments), names.size()));
     }
 
     /** Returns whether a running etcd is using the WAL. */

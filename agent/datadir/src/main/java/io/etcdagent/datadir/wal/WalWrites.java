@@ -38,8 +38,12 @@ public final class WalWrites {
      * @throws IOException if the WAL is missing, unreadable, or so corrupt that etcd would refuse it
      */
     public static WalWrites read(Path directory, LockTable locks) throws IOException {
-        WalWrites result = new WalWrites();
-        try (WalReader reader = WalReader.open(directory, locks)) {
+        return read(directory, locks, Integer.MAX_VALUE);
+}
+
+/** Reads only the last segments. */
+public static WalWrites read(Path directory, LockTable locks, int maxSegments) throws IOException {
+WalWrites result = new WalWrites(); try (WalReader reader = WalReader.open(directory, locks, maxSegments)) {
             for (Optional<WalRecord> record = reader.next(); record.isPresent(); record = reader.next()) {
                 if (record.get() instanceof WalRecord.Entry entry) {
                     result.add(entry);
@@ -95,7 +99,11 @@ public final class WalWrites {
         return commitIndex;
     }
 
-    public long lastIndex() {
+    public long lastTerm() {
+return lastTerm;
+}
+
+public long lastIndex() {
         return lastIndex;
     }
 

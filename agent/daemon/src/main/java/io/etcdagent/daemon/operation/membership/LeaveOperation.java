@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.membership;
 
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
@@ -213,7 +214,7 @@ final class LeaveOperation extends MembershipOperation {
             try {
                 DataDirectory data = dataLocator.locate();
                 data.checkReplaceable();
-                dataOwner = data.readMetadata().map(metadata -> new MemberId(metadata.memberId()));
+                dataOwner = LocalData.read(data.walPath()).member();
                 dataGate = GateView.pass(GateId.DATA_DIRECTORY, "The data in " + data.path() + " can be moved aside.");
             } catch (IOException e) {
                 dataGate = GateView.fail(

@@ -1,5 +1,11 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.assessment.UniqueWrites;
+import java.util.stream.Stream;
+import io.etcdagent.daemon.gates.DataVerdict;
+import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.Liveness;
@@ -10,7 +16,6 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.JoinGates;
 import io.etcdagent.daemon.gates.JoinGates.HostState;
@@ -24,7 +29,6 @@ import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -45,7 +49,7 @@ import org.jspecify.annotations.Nullable;
 final class JoinGateCheck implements OperationGates {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
-    private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
+    
 
     /**
      * The result of one evaluation.
@@ -54,14 +58,12 @@ final class JoinGateCheck implements OperationGates {
      * @param replaced the member that the join would replace
      * @param alreadyJoined whether this host's member is serving as a voter of that cluster
      */
-    record Evaluation(
-            List<GateView> gates,
+    record Evaluation(HostState host, List<GateView> gates,
             Optional<ClusterView> cluster,
             Optional<ReplacedMember> replaced,
             boolean alreadyJoined) {
 
-        private static Evaluation refused(GateView gate) {
-            return new Evaluation(List.of(gate), Optional.empty(), Optional.empty(), false);
+        private static Evaluation refused(HostState host, GateView gate) { return new Evaluation(host, List.of(gate), Optional.empty(), Optional.empty(), false);
         }
     }
 
@@ -78,7 +80,8 @@ final class JoinGateCheck implements OperationGates {
     private @Nullable String expectedClusterId;
 
     private @Nullable SlowChecks slowChecks;
-    private @Nullable Evaluation latest;
+    private @Nullable DataVerdict verdict;
+private @Nullable Evaluation latest;
 
     JoinGateCheck(
             LocalEtcd localEtcd,
@@ -100,6 +103,7 @@ final class JoinGateCheck implements OperationGates {
 
     /** Evaluates the gates without the lock. */
     Evaluation evaluate(OperationRequest request) {
+services.otherClusters().scan();
         return evaluate(
                 request,
                 Optional.empty(),
@@ -120,7 +124,9 @@ final class JoinGateCheck implements OperationGates {
                 .gates();
     }
 
-    /** Returns the result of the latest evaluation. */
+    boolean isDataRedundant() { return verdict != null && verdict.isRedundant(); }
+
+/** Returns the result of the latest evaluation. */
     Evaluation latest() {
         return Objects.requireNonNull(latest, "The gates have not been evaluated");
     }
@@ -134,13 +140,13 @@ final class JoinGateCheck implements OperationGates {
                 observer.observe(),
                 localEtcd.configuredMember().orElseThrow(),
                 services.stagingEtcd().check(),
-                LocalDataReader.read(services.memberData(), services.keys()),
+                slowChecks == null ? services.inspector().read() : latest().host().data(),
                 localEtcd.unit().manualCommands());
         try {
             ClusterView cluster = observeCluster(request, endpoint, host);
             latest = evaluate(request, endpoint, host, cluster, lock, recordReader);
         } catch (UnusableEndpointException e) {
-            latest = Evaluation.refused(e.gate);
+            latest = Evaluation.refused(host, e.gate);
         }
         return latest;
     }
@@ -154,58 +160,50 @@ final class JoinGateCheck implements OperationGates {
             BiFunction<ClusterView, Predicate<Disruption>, RecordState> recordReader) {
         Optional<String> replace = Optional.ofNullable(request.member());
         Optional<Member> replaced =
-                JoinGates.findReplaced(cluster.members().orElseThrow(), replace, host.configuredMember());
+                JoinGates.findReplaced(cluster, replace, host.configuredMember());
         Optional<Member> removedFirst = replaced.filter(member -> JoinGates.isRemovedFirst(member, cluster));
-        // The record of a dead member would never be removed, so the join takes it over.
+        ConfiguredMember local = host.configuredMember();
+LocalNode node = new LocalNode(cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), services.host());
+// Nobody else would remove the record of a dead member or of this host's superseded replacement.
         RecordState record = recordReader.apply(
                 cluster,
-                disruption -> removedFirst
+                disruption -> node.isOriginOf(disruption) || removedFirst
                         .filter(member -> member.id().hex().equals(disruption.memberId()))
                         .isPresent());
-        if (slowChecks == null) {
-            boolean etcdDown = host.observation().unit().map(UnitState::isDown).orElse(false);
+        if (slowChecks == null || verdict == null) {
+UniqueWrites writes = services.inspector().compare(host.observation(), cluster);
+verdict = verdict == null ? new DataVerdict(writes, findDoubt(host, cluster, removedFirst)) : verdict.and(writes);
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
-                    services.peerCheck().checkOutbound(cluster.servingVoters(), etcdDown),
+                    services.peerCheck().checkOutbound(cluster.servingVoters(), host.isEtcdDown()),
                     PreflightGate.checkReplacement(
                             services.preflight().check(cluster), OperationKind.JOIN, GateCheck.overrides(request)));
         }
         long maxDbSize =
                 cluster.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
         List<GateView> gates = new ArrayList<>(JoinGates.check(
-                new JoinContext(
-                        host,
-                        endpoint,
+                new JoinContext(host,
                         cluster,
                         replace,
                         record,
                         slowChecks.permissionError(),
                         slowChecks.peerErrors(),
-                        services.memberData().checkWithoutSnapshot(maxDbSize)),
+                        services.memberData().check(maxDbSize, 0)),
                 lock,
                 GateCheck.overrides(request)));
         gates.add(slowChecks.preflight());
-        return new Evaluation(
-                gates,
+gates.add(verdict.check(local, gates, request));
+        return new Evaluation(host, gates,
                 Optional.of(cluster),
                 replaced.map(member -> new ReplacedMember(
                         member.id().hex(), member.label(), member.hostName(), removedFirst.isEmpty())),
-                replaced.isEmpty() && isServingVoter(host, cluster));
-    }
+                replaced.isEmpty() && host.servesIn(cluster) && host.observation().cluster().localMember().filter(member -> !member.learner() && member.name().equals(local.name())).isPresent()); }
 
-    private static boolean isServingVoter(HostState host, ClusterView cluster) {
-        ClusterView currentCluster = host.observation().cluster();
-        return currentCluster
-                        .members()
-                        .map(MemberList::clusterId)
-                        .equals(cluster.members().map(MemberList::clusterId))
-                && currentCluster
-                        .localMember()
-                        .filter(member ->
-                                member.name().equals(host.configuredMember().name()))
-                        .filter(cluster.servingVoters()::contains)
-                        .isPresent();
-    }
+/** Only a member whose own data is on this host could go on without being replaced. */
+private Optional<String> findDoubt(HostState host, ClusterView cluster, Optional<Member> removed) {
+boolean hasOwnData = removed.isPresent() && removed.equals(host.data().owner().findOwner(cluster));
+return hasOwnData && !host.data().isStandalone() ? DataVerdict.findDoubt(localEtcd.assess(host.observation())) : Optional.empty();
+}
 
     /** Thrown if the endpoint is unreachable or does not belong to the cluster to join. */
     private static final class UnusableEndpointException extends Exception {
@@ -239,20 +237,9 @@ final class JoinGateCheck implements OperationGates {
             throw new UnusableEndpointException(JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId()));
         }
         ClusterView preview = services.otherClusters().preview(list);
-        boolean isCurrentCluster = currentCluster
-                .members()
-                .filter(members -> members.clusterId().equals(list.clusterId()))
-                .isPresent();
         return preview.toBuilder()
-                .localId(Optional.empty())
-                .observations(preview.observations().stream()
-                        .map(observation -> withLiveness(observation, host.configuredMember()))
-                        .toList())
-                .dataLoss(
-                        isCurrentCluster && preview.dataLoss().cluster().isEmpty()
-                                ? currentCluster.dataLoss()
-                                : preview.dataLoss())
-                .build();
+.observations(preview.observations().stream().map(observation -> withLiveness(observation, host)).toList())
+.dataLoss(currentCluster.members().equals(preview.members()) ? currentCluster.dataLoss() : DataLoss.NONE).build();
     }
 
     /** Prevents a caller from making the agent of an active member send its etcd password to an arbitrary address. */
@@ -264,32 +251,19 @@ final class JoinGateCheck implements OperationGates {
         if (local != null
                 && list != null
                 && list.voters().size() > 1
-                && list.members().stream()
-                        .noneMatch(member -> member.clientUrls().contains(endpoint))) {
+                && currentCluster.otherClusters().stream().noneMatch(other -> other.endpoint().equals(endpoint))
+&& Stream.concat(Stream.of(list), currentCluster.otherClusters().stream().map(OtherCluster::members)).flatMap(known -> known.members().stream()).noneMatch(member -> member.clientUrls().contains(endpoint))) {
             throw new UnusableEndpointException(JoinGates.servingMember(local, list));
         }
     }
 
     /**
-     * Determines the liveness of a member that does not respond. A member with this host's peer URL is considered dead,
-     * because its ports now belong to the local etcd.
+     * The ports of a member with this host's peer URL belong to the local etcd. If they are open although that is down,
+     * the member is alive elsewhere. The gates are checked again after the stop.
      */
-    private MemberObservation withLiveness(MemberObservation observation, ConfiguredMember local) {
-        Member member = observation.member();
-        if (observation.status().isPresent()) {
-            return observation;
-        }
-        if (local.sharesPeerUrl(member)) {
-            return observation.withLiveness(Liveness.DEAD);
-        }
-        List<PortState> states = member.peerUrls().stream()
-                .map(url -> connections.probePort(url, PORT_TIMEOUT))
-                .toList();
-        if (states.contains(PortState.OPEN)) {
-            return observation.withLiveness(Liveness.ALIVE);
-        }
-        return observation.withLiveness(
-                states.stream().allMatch(PortState.REFUSED::equals) ? Liveness.DEAD : Liveness.UNKNOWN);
+    private static MemberObservation withLiveness(MemberObservation observation, HostState host) {
+        boolean aliveElsewhere = host.isEtcdDown() && observation.liveness() == Liveness.ALIVE;
+        return host.configuredMember().sharesPeerUrl(observation.member()) && !aliveElsewhere ? observation.withLiveness(Liveness.DEAD) : observation;
     }
 
     /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.daemon.advice.Steps;
+import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
@@ -25,7 +28,6 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
-import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.operation.replace.JoinGateCheck.Evaluation;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.daemon.storage.DataDirectory;
@@ -52,6 +54,8 @@ import java.util.stream.Stream;
  *
  * <ul>
  *   <li>The gates are checked before the agent switches to that cluster, and again under that cluster's restart lock.
+ *   <li>etcd is stopped in between, so that the second check sees its final data. A fork with the same cluster ID
+ *       would also answer in place of that cluster.
  *   <li>A failure is undone as long as the new member is not a voter. After that, the join is retried until it
  *       succeeds.
  *   <li>An undo is not checkpointed. If it is interrupted, the join is attempted again.
@@ -67,6 +71,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     private final JoinProcedure.Services services;
     private final SafeStop stop;
     private final MemberReplacement replacement;
+
+private boolean stoppedEtcd;
 
     JoinOperation(
             OperationRun run,
@@ -156,57 +162,60 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
 
     // ---- before the point of no return ----
 
-    /**
-     * Switches to the target cluster. Both member lists are checkpointed first, so that a restarted agent can switch
-     * back.
-     */
-    private void switchCluster(Evaluation evaluation) throws OperationAbortedException {
-        MemberList target = evaluation.cluster().flatMap(ClusterView::members).orElseThrow();
-        ClusterView origin = observer.observeCluster();
+    /** Stops etcd and switches to the target cluster. The plan is checkpointed first, so that both can be undone. */
+    private void switchCluster(Evaluation evaluation) throws OperationAbortedException, InterruptedException {
+        ClusterView cluster = evaluation.cluster().orElseThrow();
+        MemberList target = cluster.members().orElseThrow();
+        HostState host = evaluation.host();
+        ClusterView origin = host.observation().cluster();
         Instant now = run.time().now();
-        JoinPlan plan = new JoinPlan(
+        try {
+            DataDirectory data = services.memberData().directory();
+            boolean blocked = data.startBlockReason().isPresent();
+            boolean canStart = !blocked && !host.data().owner().isAbsent();
+            // A member of a replaced or discarded cluster could bring that cluster back.
+            boolean independent = host.data().isStandalone() && !host.hasDetected(cluster);
+            JoinPlan plan = new JoinPlan(
                 PersistedMembers.of(target, Optional.empty(), now),
-                origin.members()
-                        .map(list -> PersistedMembers.of(list, origin.localId(), now))
-                        .orElse(null),
+                origin.members().map(list -> PersistedMembers.of(list, origin.localId(), now)).orElse(null),
                 evaluation.replaced().orElse(null),
-                /* startOnUndo= */ false,
-                /* unblockOnUndo= */ false);
-        run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
-        run.enterPhase(
-                Phase.QUEUE,
-                "switching the agent to cluster " + target.clusterId().hex());
-        services.switchCluster().accept(Optional.of(plan.target()));
-        run.setMember(
-                target.clusterId(), localEtcd.configuredMember().orElseThrow().fallbackId());
+                /* startOnUndo= */ canStart && independent && !host.isEtcdDown(),
+                /* unblockOnUndo= */ canStart);
+            run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
+            run.enterPhase(Phase.QUEUE, "stopping etcd and switching the agent to cluster " + target.clusterId().hex());
+            if (!blocked) {
+                data.blockStart(run.id(), "Join " + run.id() + " is replacing the data.");
+            }
+            lifecycle.stopEtcd();
+            stoppedEtcd = !host.isEtcdDown();
+        } catch (IOException | UnitException e) {
+            throw OperationAbortedException.failed("Cannot stop etcd", e);
+        }
+        procedure.switchTo(plan().target(), plan());
+        run.setMember(target.clusterId(), host.configuredMember().fallbackId());
     }
 
     /** Writes the disruption record, checks the gates one last time, and passes the point of no return. */
     private ReplacementPlan commit() throws OperationAbortedException {
-        boolean canStart;
         try {
             if (run.findRecord().isPresent()) {
                 run.enterPhase(Phase.RECORD, "taking over the disruption record of the dead member");
             } else {
-                stop.writeRecord();
-            }
-            DataDirectory data = services.memberData().directory();
-            canStart =
-                    data.readMetadata().isPresent() && data.startBlockReason().isEmpty();
-        } catch (CoordinationException | IOException e) {
+                stop.writeRecord(); } } catch (CoordinationException e) {
             throw OperationAbortedException.failed(e);
         }
         stop.recheckAndCommit();
         if (!gateCheck.latest().replaced().equals(Optional.ofNullable(plan().replaced()))) {
             throw OperationAbortedException.failed("The state of the member to replace has changed. Retry the join.");
         }
-        JoinPlan plan = plan().withUndoSteps(canStart && !run.wasUnitDown(), canStart);
-        run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
+        run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(gateCheck.isDataRedundant()));
+JoinPlan plan = plan();
         return new ReplacementPlan(plan.deadMember().map(ReplacedMember::id).orElse(null), null, false);
     }
 
-    /** Undoes a join that has changed neither the members nor the unit. */
+    /** Undoes a join that has changed neither the members nor the data. */
     private OperationResult abort(OperationResult result) {
+if (run.checkpoint().join() == null) { return result; }
         try {
             if (run.checkpoint().phase() == Phase.RECORD) {
                 procedure.removeRecord(run.checkpoint());
@@ -214,9 +223,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             // Release the lock before switching back, because the lock is stored in the target cluster.
             stop.releaseLock();
             procedure.switchToOrigin(run.checkpoint());
-            procedure.complete(run.checkpoint(), result.state());
-            return result;
-        } catch (CoordinationException | OperationStoreException e) {
+            boolean started = procedure.restoreEtcd(run.checkpoint());
+procedure.complete(run.checkpoint(), result.state());
+return stoppedEtcd && !started ? result.withEtcdDown(OperationKind.JOIN, "etcd stays stopped.") : result;
+} catch (CoordinationException | OperationStoreException | UnitException e) {
             return result.withPendingCleanup("Cleanup failed, and the agent will retry: " + e.getMessage());
         }
     }
@@ -227,15 +237,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         Phase phase = run.checkpoint().phase();
         run.events().setTargetCluster(run.node().cluster());
         run.events().enterPhase(phase, "resuming the join in phase " + phase.wireName());
-        replacement.plan().added().ifPresent(run::setMember);
-        try {
-            stop.restoreRecord();
-        } catch (CoordinationException | OperationAbortedException e) {
-            String cause = "Cannot restore the disruption record: " + e.getMessage();
-            return replacement.isSuperseded(observer.observeCluster())
-                    ? replacement.handleFailure(cause)
-                    : replacement.unfinishedResult(cause);
-        }
+        Optional<OperationResult> failure = replacement.restoreRecord(stop);
+if (failure.isPresent()) { return failure.get(); }
         ClusterView cluster = observer.observeCluster();
         Optional<Member> runningMember = replacement
                 .plan()
@@ -247,12 +250,6 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                     runningMember.get().label() + " was considered dead, but is running again.");
         }
         return replacement.resume();
-    }
-
-    /** Always returns true, because the join gates require an etcd version that supports learners. */
-    @Override
-    public boolean addsLearner(ReplacementContext context) {
-        return true;
     }
 
     @Override
@@ -389,9 +386,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         stop.releaseLock();
         notice = notice.withDetails(restoreHost());
         procedure.complete(run.checkpoint(), OperationState.FAILED);
-        return OperationResult.of(
-                OperationState.FAILED,
-                notice.withNext("After fixing the cause", "etcd-agentctl join " + retryEndpoint(cluster)));
+        // A resumed join has no requested endpoint.
+String endpoint = run.request().endpoint();
+NextStep retry = endpoint == null ? Steps.join(cluster.servingVoters()) : Steps.join(URI.create(endpoint));
+return OperationResult.of(OperationState.FAILED, notice.withNext(retry.withPurpose("After fixing the cause")));
     }
 
     /**
@@ -423,33 +421,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         }
         // Once etcd may accept writes again, a restarted agent must not resume the join.
         procedure.complete(run.checkpoint(), OperationState.FAILED);
-        data.unblockStart();
-        try {
-            if (plan().startOnUndo()) {
-                lifecycle.starter().start();
-            }
-            return List.of();
-        } catch (UnsafeStartException e) {
-            return List.of("etcd was stopped and cannot be started safely: " + e.getMessage());
-        }
-    }
-
-    /**
-     * Returns the endpoint to suggest for a retry. A resumed join has no requested endpoint, so a voter's endpoint is
-     * used instead.
-     */
-    private String retryEndpoint(ClusterView cluster) {
-        return Optional.ofNullable(run.request().endpoint())
-                .or(() -> cluster.servingVoters().stream()
-                        .flatMap(voter ->
-                                cluster
-                                        .observation(voter.id())
-                                        .flatMap(ClusterView.MemberObservation::endpoint)
-                                        .stream())
-                        .findFirst()
-                        .map(URI::toString))
-                .map(ShellWords::quote)
-                .orElse("ENDPOINT");
+        return procedure.restoreEtcd(run.checkpoint()) ? List.of() : List.of("etcd stays stopped.");
     }
 
     // ---- dry run ----
@@ -463,7 +435,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         if (evaluation.alreadyJoined()) {
             return alreadyJoinedResult(evaluation);
         }
-        if (Gate.failed(evaluation.gates()).isEmpty()) {
+        if (Gate.failed(evaluation.gates()).stream().allMatch(gate -> gate.is(GateId.LOSS_ACCEPTED))) {
             reportPlan(evaluation.replaced());
         }
         return dryRunResult(evaluation.gates());

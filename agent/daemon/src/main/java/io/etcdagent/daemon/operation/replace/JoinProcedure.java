@@ -1,11 +1,15 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.assessment.DataInspector;
+import org.jspecify.annotations.Nullable;
+import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -37,7 +41,6 @@ import io.etcdagent.protocol.Phase;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.Consumer;
 import java.util.function.Function;
 
 /** Integrates {@link JoinOperation} with the operation engine. */
@@ -50,7 +53,6 @@ public final class JoinProcedure implements ResumableProcedure {
      * The services that a join needs in addition to those of every operation.
      *
      * @param etcd the client for the agent's current cluster, which tries the other members first
-     * @param switchCluster switches the agent to a cluster, or to none, and blocks until that is complete
      * @param recordOf returns the disruption record of a cluster that the agent may not have switched to
      * @param host the name of this host
      */
@@ -62,9 +64,9 @@ public final class JoinProcedure implements ResumableProcedure {
             PeerCheck peerCheck,
             Preflight preflight,
             OtherClusterDetector otherClusters,
-            Consumer<Optional<PersistedMembers>> switchCluster,
+            RollbackDetector rollbacks,
             Function<ClusterView, DisruptionRecord> recordOf,
-            Keys keys,
+            DataInspector inspector,
             String host) {}
 
     private final LocalEtcd localEtcd;
@@ -155,14 +157,12 @@ public final class JoinProcedure implements ResumableProcedure {
         switchToTarget(plan);
         ClusterView cluster = observer.observeCluster();
         // The quorum of a replaced cluster does not return, so the join is resumed in order to fail.
-        boolean superseded = checkpoint.hasReachedStart()
-                && OtherClusterDetector.findSuccessor(cluster).isPresent();
-        if (!cluster.isListStale() || superseded) {
+        if (!cluster.isListStale() || MemberReplacement.isSuperseded(checkpoint, cluster)) {
             return Optional.empty();
         }
         return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("Join " + checkpoint.operationId()
                         + " is waiting for a quorum in cluster " + plan.target().clusterId() + ".")
-                .withNext("To check the members", "etcd-agentctl health")));
+                ));
     }
 
     /** Switches to the cluster to join, unless the agent has already switched and may have a newer member list. */
@@ -170,19 +170,29 @@ public final class JoinProcedure implements ResumableProcedure {
         Optional<String> currentId =
                 observer.observeCluster().members().map(list -> list.clusterId().hex());
         if (!currentId.equals(Optional.of(plan.target().clusterId()))) {
-            services.switchCluster().accept(Optional.of(plan.target()));
-        }
-    }
+            switchTo(plan.target(), plan); } }
+
+/** Switches to the plan's target or origin. The high-water marks are kept only if both are the same cluster. */
+void switchTo(@Nullable PersistedMembers members, JoinPlan plan) {
+Runnable clusterSwitch = () -> services.otherClusters().moveTo(Optional.ofNullable(members));
+if (plan.origin() != null && plan.origin().toMemberList().equals(plan.target().toMemberList())) { clusterSwitch.run(); } else { services.rollbacks().resetDuring(clusterSwitch); }
+}
 
     @Override
-    public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
-        if (checkpoint.phase() != Phase.QUEUE && checkpoint.phase() != Phase.CHECK) {
+    public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException, UnitException { if (checkpoint.phase() != Phase.QUEUE && checkpoint.phase() != Phase.CHECK) {
             switchToTarget(plan(checkpoint));
             removeRecord(checkpoint);
         }
-        switchToOrigin(checkpoint);
-        complete(checkpoint, OperationState.FAILED);
-    }
+        switchToOrigin(checkpoint); restoreEtcd(checkpoint); complete(checkpoint, OperationState.FAILED); }
+
+/** Removes the join's start inhibitor, and starts etcd if the plan says so and that is safe. Returns whether it did. */
+boolean restoreEtcd(OperationCheckpoint checkpoint) throws UnitException {
+services.memberData().removeStartInhibitor(checkpoint.operationId());
+try {
+if (plan(checkpoint).startOnUndo()) { lifecycle.starter().start(); }
+return plan(checkpoint).startOnUndo();
+} catch (UnsafeStartException e) { return false; }
+}
 
     /** Removes the disruption record if it belongs to the join. The agent must have switched to the target cluster. */
     void removeRecord(OperationCheckpoint checkpoint) throws CoordinationException {
@@ -191,7 +201,7 @@ public final class JoinProcedure implements ResumableProcedure {
 
     /** Switches back to the cluster that the agent monitored before the join, if any. */
     void switchToOrigin(OperationCheckpoint checkpoint) {
-        services.switchCluster().accept(Optional.ofNullable(plan(checkpoint).origin()));
+        switchTo(plan(checkpoint).origin(), plan(checkpoint));
     }
 
     /** Marks an undone join as finished, or restores the unfinished operation that preceded it. */

@@ -55,17 +55,9 @@ public class MemberData {
      * Checks whether the data can be moved aside and whether there is enough space for a new member. Changes nothing.
      *
      * @param maxDbSize the size of the largest database file of the other members, in bytes
+     * @param snapshotBytes the size of the snapshot, or 0 if none is taken
      */
-    public DataState check(long maxDbSize) {
-        return check(maxDbSize, maxDbSize, "After fixing this, run: etcd-agentctl recover --dry-run");
-    }
-
-    /** Like {@link #check(long)}, for a join, which takes no snapshot. */
-    DataState checkWithoutSnapshot(long maxDbSize) {
-        return check(maxDbSize, 0, "After fixing this, retry the command.");
-    }
-
-    private DataState check(long maxDbSize, long snapshotBytes, String remedy) {
+    public DataState check(long maxDbSize, long snapshotBytes) {
         if (directory.isEmpty()) {
             return new DataState.Immovable(
                     UNKNOWN_DIRECTORY, "To see the detected settings, run: etcd-agent --check-config");
@@ -75,7 +67,7 @@ public class MemberData {
             directory.get().checkReplaceable();
             paths = directory.get().findData();
         } catch (IOException e) {
-            return new DataState.Immovable(String.valueOf(e.getMessage()), remedy);
+            return new DataState.Immovable(String.valueOf(e.getMessage()), "After fixing this, retry the command.");
         }
         try {
             long snapshotFree = Files.getFileStore(stateDirectory).getUsableSpace();
@@ -85,7 +77,7 @@ public class MemberData {
             // Add 25% because the database keeps growing during the recovery.
             long requiredBytes = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (sharedStorage ? snapshotBytes : 0);
             return new DataState.Movable(
-                    paths, dataFree, requiredBytes, snapshotFree, snapshotBytes + (MARGIN_BYTES >> 4));
+                    paths, dataFree, requiredBytes, snapshotFree, snapshotBytes == 0 ? 0 : snapshotBytes + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
             return new DataState.Immovable(
                     "cannot determine the free disk space: " + e, "To check the disks, run: df -h");
@@ -134,16 +126,6 @@ public class MemberData {
             }
         } catch (IOException e) {
             log.warn("Cannot install the staged data: {}", e.toString());
-        }
-    }
-
-    /** Returns why etcd is prevented from starting, or empty if there is no start inhibitor or it is unreadable. */
-    Optional<String> startBlockReason() {
-        try {
-            return directory().startBlockReason();
-        } catch (IOException e) {
-            log.debug("Cannot determine whether etcd is blocked from starting", e);
-            return Optional.empty();
         }
     }
 

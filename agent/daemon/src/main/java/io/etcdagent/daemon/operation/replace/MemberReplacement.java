@@ -1,9 +1,12 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -26,9 +29,6 @@ import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.datadir.wal.WalRecord;
-import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -127,8 +127,7 @@ final class MemberReplacement {
         /** Called before each attempt to add the member. Throws if the member must not be added. */
         default void beforeAdd(ReplacementContext context) throws RetryLaterException {}
 
-        /** Returns whether the new member is added as a learner rather than as a voter. */
-        boolean addsLearner(ReplacementContext context);
+        
 
         /** Called if etcd refuses to add the member because the given voters are down. Returns the attempt's result. */
         OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException;
@@ -174,7 +173,7 @@ final class MemberReplacement {
     private volatile boolean awaitingAcknowledgment;
     private volatile boolean acknowledged;
 
-    private boolean oldDataNeeded;
+    
     private boolean newDataLost;
     private @Nullable Deadline nextDataCheck;
 
@@ -222,7 +221,16 @@ final class MemberReplacement {
         return resume();
     }
 
-    /** Continues at the phase in the checkpoint. */
+    /** Takes the disruption record again after an interruption. Returns the attempt's result if that fails. */
+Optional<OperationResult> restoreRecord(SafeStop stop) throws InterruptedException {
+plan().added().ifPresent(run::setMember);
+try { stop.restoreRecord(); return Optional.empty(); } catch (CoordinationException | OperationAbortedException e) {
+String cause = "Cannot restore the disruption record: " + e.getMessage();
+return Optional.of(isSuperseded(run.checkpoint(), observer.observeCluster()) ? handleFailure(cause) : unfinishedResult(cause));
+}
+}
+
+/** Continues at the phase in the checkpoint. */
     OperationResult resume() throws InterruptedException {
         try {
             requireNotRemoved();
@@ -255,12 +263,12 @@ final class MemberReplacement {
     /** Undoes a failed attempt if that is safe. Otherwise, the engine resumes the operation later. */
     OperationResult handleFailure(String cause) throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
-        if (isSuperseded(cluster)) {
+        if (isSuperseded(run.checkpoint(), cluster)) {
             // The disruption record stays in the old cluster, which has no quorum to remove it.
             run.timerRenewal().disarm();
             return run.fail(Notice.of(run.checkpoint().kind().displayName() + " failed.")
                     .withDetail(SUPERSEDED)
-                    .withNext("If the cluster was rebuilt, join it", OtherClusterDetector.JOIN_COMMAND));
+                    );
         }
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return unfinishedResult(cause);
@@ -276,7 +284,7 @@ final class MemberReplacement {
                 OperationState.FAILED,
                 Notice.of(run.checkpoint().kind().displayName() + " failed after the new member was added.")
                         .withDetail(cause)
-                        .withNext("To see how to replace it", "etcd-agentctl diagnose")));
+                        ));
     }
 
     /**
@@ -381,7 +389,7 @@ final class MemberReplacement {
      * Returns whether the local data already belongs to the new member, in which case the recovery keeps that data. An
      * operator may have replaced the dead member manually while the agent was down.
      */
-    private boolean hasJoined(DataDirectory data) throws RetryLaterException, IOException, InterruptedException {
+    private boolean hasJoined(DataDirectory data) throws RetryLaterException, InterruptedException {
         Member member = awaitContext().newMember(plan()).orElse(null);
         if (member == null || !belongsTo(data, member.id())) {
             return false;
@@ -391,10 +399,9 @@ final class MemberReplacement {
         return true;
     }
 
-    private static boolean belongsTo(DataDirectory data, MemberId id) throws IOException {
-        Optional<WalRecord.Metadata> metadata = data.readMetadata();
-        return metadata.isPresent() && new MemberId(metadata.get().memberId()).equals(id);
-    }
+    private static boolean belongsTo(DataDirectory data, MemberId id) {
+return LocalData.read(data.walPath()).belongsTo(id);
+}
 
     private void adopt(Member member) {
         setPlan(plan().withAdded(member.id().hex()));
@@ -410,7 +417,7 @@ final class MemberReplacement {
      */
     void blockStartIfEmpty() throws IOException {
         DataDirectory data = memberData.directory();
-        if (data.readMetadata().isEmpty() && data.startBlockReason().isEmpty()) {
+        if (LocalData.read(data.walPath()).isAbsent() && data.startBlockReason().isEmpty()) {
             data.blockStart(run.id(), blockReason());
         }
     }
@@ -469,7 +476,7 @@ final class MemberReplacement {
                 if (context.cluster().statuses().findAny().isEmpty()) {
                     throw new EtcdException(EtcdException.Kind.UNREACHABLE, "no member has reported its version");
                 }
-                boolean asLearner = extension.addsLearner(context);
+                boolean asLearner = context.supportsLearners();
                 try {
                     addedMember =
                             etcd.call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
@@ -493,8 +500,7 @@ final class MemberReplacement {
      * Removes a learner that was started by an interrupted attempt. etcd cannot reliably resume on a WAL that does not
      * contain the member list yet, so the bootstrap starts over with a new learner.
      */
-    private void removeInterruptedLearner(DataDirectory data)
-            throws RetryLaterException, IOException, InterruptedException {
+    private void removeInterruptedLearner(DataDirectory data) throws RetryLaterException, InterruptedException {
         ReplacementContext context = awaitContext();
         Member member = findNewMember(context.cluster()).orElse(null);
         // The peer URL in the settings may have been corrected since the member was added.
@@ -533,8 +539,7 @@ final class MemberReplacement {
     private void bootstrap(DataDirectory data, String initialCluster)
             throws RetryLaterException, IOException, InterruptedException {
         advanceDurably(Phase.BOOTSTRAP, "copying the cluster's data into a staging directory");
-        Optional<MemberId> stagedId = data.staging().readMetadata().map(metadata -> new MemberId(metadata.memberId()));
-        if (!run.node().member().equals(stagedId.orElse(null))) {
+        if (!belongsTo(data.staging(), run.node().member())) {
             data.deleteStaging();
         }
         data.createStaging();
@@ -552,7 +557,7 @@ final class MemberReplacement {
                     return;
                 }
                 if (attempt == MAX_STAGING_STARTS
-                        || data.staging().readMetadata().isPresent()) {
+                        || belongsTo(data.staging(), run.node().member())) {
                     throw stagingFailure("The staging etcd exited while copying the data.", instance);
                 }
             }
@@ -619,27 +624,24 @@ final class MemberReplacement {
 
     private boolean isDataUnusable(MemberId id, HealthObservation observation) {
         try {
-            if (!belongsTo(memberData.directory(), id)) {
-                return true;
+            LocalData data = LocalData.read(memberData.directory().walPath());
+if (!data.belongsTo(id)) { return !data.isUnreadable();
             }
         } catch (IOException e) {
             log.warn("Cannot read the WAL of the new member: {}", e.toString());
             return false;
         }
         // Until the new member has responded, the diagnosis may refer to the replaced member.
-        DiagnosisReport report = localEtcd.diagnose(observation);
-        return report.memberId().equals(id.hex())
-                && report.findings().stream().anyMatch(finding -> finding.recovery() == RecoveryAdvice.RECOMMENDED);
+        return observation.cluster().localId().orElse(id).equals(id) && localEtcd.assess(observation).needsNewData();
     }
 
     /** Returns whether the new member was installed for a cluster that has since been replaced. */
-    boolean isSuperseded(ClusterView cluster) {
-        return !isBefore(Phase.START)
-                && OtherClusterDetector.findSuccessor(cluster).isPresent();
+    static boolean isSuperseded(OperationCheckpoint checkpoint, ClusterView cluster) {
+        return checkpoint.hasReachedStart() && cluster.successor().isPresent();
     }
 
     private void requireNotSuperseded(ClusterView cluster) throws RetryLaterException {
-        if (isSuperseded(cluster)) {
+        if (isSuperseded(run.checkpoint(), cluster)) {
             throw new RetryLaterException(SUPERSEDED);
         }
     }
@@ -659,7 +661,7 @@ final class MemberReplacement {
     /** Keeps etcd running until the new member is healthy. Returns the gates that still fail at the deadline. */
     private List<GateView> awaitHealthy(MemberStart memberStart) throws RetryLaterException, InterruptedException {
         List<GateView> failedGates = memberStart.startAndAwaitHealthy(
-                newDeadline(), observation -> isSuperseded(observation.cluster()) || hasLostData(observation));
+                newDeadline(), observation -> isSuperseded(run.checkpoint(), observation.cluster()) || hasLostData(observation));
         if (newDataLost) {
             throw dataLostException();
         }
@@ -832,14 +834,6 @@ final class MemberReplacement {
         }
     }
 
-    /**
-     * Prevents the result from suggesting that the old data be deleted, because it may contain writes that exist
-     * nowhere else.
-     */
-    void keepOldData() {
-        oldDataNeeded = true;
-    }
-
     private OperationResult finish(OperationState state, Notice outcome) throws InterruptedException {
         return finish(state, outcome, false);
     }
@@ -852,7 +846,9 @@ final class MemberReplacement {
                 .withDetails(oldDataPaths.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList());
-        if (!oldDataPaths.isEmpty() && !oldDataNeeded) {
+        if (!oldDataPaths.isEmpty() && !run.checkpoint().oldDataRedundant()) {
+notice = notice.withDetail("Keep the old data: it may have writes that the cluster lacks.");
+} else if (!oldDataPaths.isEmpty()) {
             notice = notice.withNext(
                     new NextStep("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths))
                             .optional());

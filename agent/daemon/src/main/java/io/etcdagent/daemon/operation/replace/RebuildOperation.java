@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.VersionedJson;
@@ -397,8 +398,7 @@ final class RebuildOperation extends Operation {
         RebuildRecord record = new RebuildRecord(
                 run.node().cluster().hex(),
                 manifest.sourceRevision(),
-                manifest.sourceIndex(),
-                true);
+                manifest.sourceIndex(), manifest.sourceIndex() > 0 ? run.checkpoint().clusterId() : null);
         try {
             localEtcd
                     .connection()

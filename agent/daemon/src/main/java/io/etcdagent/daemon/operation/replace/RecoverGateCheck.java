@@ -1,14 +1,16 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.assessment.DataInspector;
+import java.util.Objects;
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.gates.DataVerdict;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.NospaceGates;
 import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.RecoverGates;
-import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.operation.ClusterObserver;
@@ -20,12 +22,8 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
@@ -47,11 +45,11 @@ final class RecoverGateCheck implements OperationGates {
     private final GateCheck stopGates;
     private final MemberData memberData;
     private final StagingEtcd stagingEtcd;
-    private final RebuildDetector rebuildDetector;
+    private final DataInspector inspector;
     private final Supplier<Optional<LocalNode>> localNode;
 
-    /** Cached after the first diagnosis under the lock, because stopping etcd would change the result. */
-    private @Nullable FailureCause failureCause;
+    /** Kept once the record is written, because stopping etcd would change the diagnosis. */
+    private @Nullable DataVerdict verdict;
 
     RecoverGateCheck(
             LocalEtcd localEtcd,
@@ -59,27 +57,15 @@ final class RecoverGateCheck implements OperationGates {
             GateCheck stopGates,
             MemberData memberData,
             StagingEtcd stagingEtcd,
-            RebuildDetector rebuildDetector,
+            DataInspector inspector,
             Supplier<Optional<LocalNode>> localNode) {
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.stopGates = stopGates;
         this.memberData = memberData;
         this.stagingEtcd = stagingEtcd;
-        this.rebuildDetector = rebuildDetector;
+        this.inspector = inspector;
         this.localNode = localNode;
-    }
-
-    /** Sets the cause that {@link #evaluateUnderLock} uses instead of a diagnosis. */
-    void setFailureCause(FailureCause failureCause) {
-        this.failureCause = failureCause;
-    }
-
-    /** Returns a warning if the member was diagnosed as stalled, because its log may have diverged. */
-    Optional<String> stalledDataWarning() {
-        return failureCause instanceof FailureCause.Stalled
-                ? Optional.of("The old data of the stalled member may have writes that the cluster lacks. Keep it.")
-                : Optional.empty();
     }
 
     @Override
@@ -91,7 +77,7 @@ final class RecoverGateCheck implements OperationGates {
         // A recovery takes over an existing record of the local member, so that record does not block it.
         RecordState recordState = stopGates.recordState(
                 cluster, disruption -> node.isPresent() && node.get().isOriginOf(disruption));
-        return evaluate(request, observation, lockState, recordState, diagnose(observation));
+        return evaluate(request, observation, lockState, recordState, assess(observation));
     }
 
     /** Returns the failed gates. If they are inconclusive, {@link #evaluateUnderLock} decides, which can wait. */
@@ -104,11 +90,15 @@ final class RecoverGateCheck implements OperationGates {
 
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
-        FailureCause cachedCause = failureCause;
+        return awaitConclusive(run, () -> evaluateOnce(run, claim, recordWritten));
+}
+
+/** Repeats an evaluation until it falls between two invocations of a restart loop. */
+List<GateView> awaitConclusive(OperationRun run, Supplier<List<GateView>> evaluation) {
         Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
         while (true) {
             Optional<UnitState> before = readUnit();
-            List<GateView> gates = evaluateOnce(run, claim, recordWritten);
+            List<GateView> gates = evaluation.get();
             if (deadline.isExpired() || !isInconclusive(gates, before)) {
                 return gates;
             }
@@ -118,7 +108,6 @@ final class RecoverGateCheck implements OperationGates {
                 Thread.currentThread().interrupt();
                 return gates;
             }
-            failureCause = cachedCause;
         }
     }
 
@@ -147,67 +136,17 @@ final class RecoverGateCheck implements OperationGates {
 
     private static boolean hasLocalFailure(List<GateView> gates) {
         return Gate.failed(gates).stream()
-                .anyMatch(gate -> gate.is(GateId.MEMBER_DEAD) || gate.is(GateId.DATA_UNUSABLE));
+                .anyMatch(gate -> gate.is(GateId.MEMBER_DEAD) || gate.is(GateId.LOSS_ACCEPTED));
     }
 
     private List<GateView> evaluateOnce(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         HealthObservation observation = observer.observe();
         LockState lockState = stopGates.heldLockState(claim);
         RecordState recordState = stopGates.recordStateUnderLock(run, recordWritten, run.node()::isOriginOf);
-        if (failureCause == null) {
-            failureCause = diagnose(observation);
+        if (verdict == null || !recordWritten) {
+            verdict = assess(observation);
         }
-        return evaluate(run.request(), observation, lockState, recordState, failureCause);
-    }
-
-    /**
-     * Evaluates the gates in a rebuilt cluster that the agent has not switched to yet. That cluster's lock and
-     * disruption record are checked after the switch. The local etcd may still be running: it belongs to the old
-     * cluster, which has no quorum, and is stopped before the switch.
-     */
-    List<GateView> evaluateBeforeJoining(OperationRequest request, ClusterView rebuiltView, FailureCause cause) {
-        HealthObservation localObservation = observer.observe();
-
-        HealthObservation observation = new HealthObservation(
-                rebuiltView, localObservation.unit(), localObservation.unitFailure(), localObservation.observedAt());
-        List<GateView> gates = evaluate(request, observation, new LockState.Free(), new RecordState.None(), cause);
-        // The member-dead gate is not waived for a fork, which keeps the cluster ID. In that case the local member may
-        // belong to the cluster that should be kept.
-        if (rebuildDetector.hasDataOfOtherCluster(rebuiltView)) {
-            gates.replaceAll(gate -> gate.is(GateId.MEMBER_DEAD)
-                    ? GateView.pass(
-                            GateId.MEMBER_DEAD, "The local member belongs to the old cluster, which has no quorum.")
-                    : gate);
-            if (Gate.containsOnly(GateId.NO_ALARM, Gate.failed(gates)) && hasOnlyNoSpaceAlarms(rebuiltView)) {
-                gates.replaceAll(gate -> gate.is(GateId.NO_ALARM) ? gate.withNext(clearAlarmSteps(rebuiltView)) : gate);
-            }
-        }
-        return gates;
-    }
-
-    private static boolean hasOnlyNoSpaceAlarms(ClusterView cluster) {
-        return !cluster.alarms().isEmpty() && cluster.alarms().stream().allMatch(NospaceGates::isNoSpace);
-    }
-
-    /**
-     * Returns the steps that clear the alarm in the target cluster, which a diagnosis on this host does not cover.
-     * Clearing the alarm requires every listed member to be serving, but this host no longer has its former member's
-     * data.
-     */
-    private List<NextStep> clearAlarmSteps(ClusterView cluster) {
-        String servingHost = cluster.servingVoters().get(0).hostName();
-        List<NextStep> steps = new ArrayList<>();
-        localEtcd
-                .configuredMember()
-                .flatMap(configured ->
-                        configured.findIn(cluster.members().orElseThrow()).entry())
-                .filter(member -> !cluster.isServing(member))
-                .ifPresent(member -> steps.add(new NextStep(
-                                "To remove the former member of this host, which prevents the alarm from being cleared",
-                                "etcdctl member remove " + member.id().hex())
-                        .on(servingHost)));
-        steps.add(new NextStep("To clear the alarm", "etcd-agentctl alarms clear").on(servingHost));
-        return steps;
+        return evaluate(run.request(), observation, lockState, recordState, verdict);
     }
 
     private List<GateView> evaluate(
@@ -215,7 +154,7 @@ final class RecoverGateCheck implements OperationGates {
             HealthObservation observation,
             LockState lockState,
             RecordState recordState,
-            FailureCause cause) {
+            DataVerdict data) {
 
         long maxDbSize = observation
                 .cluster()
@@ -231,44 +170,25 @@ final class RecoverGateCheck implements OperationGates {
                         recordState,
                         localEtcd.configuredMember(),
                         stagingEtcd.check(),
-                        memberData.check(maxDbSize),
-                        cause,
+                        memberData.check(maxDbSize, maxDbSize),
                         localEtcd.unit().manualCommands()),
                 GateCheck.overrides(request)));
         gates.add(PreflightGate.checkReplacement(
                 localEtcd.runPreflight(), OperationKind.RECOVER, GateCheck.overrides(request)));
+localEtcd.configuredMember().ifPresent(member -> gates.add(data.check(member, gates, request)));
         return gates;
     }
 
-    private FailureCause diagnose(HealthObservation observation) {
-        if (rebuildDetector.isLocalNodeExcluded(observation.cluster())) {
-            return rebuildDetector.failureCause(observation.cluster());
-        }
-        Optional<String> blockReason = memberData.startBlockReason();
-        if (blockReason.isPresent()) {
-            return new FailureCause.Recoverable(DiagnosisId.START_BLOCKED.wireName(), blockReason.get());
-        }
-        DiagnosisReport report = localEtcd.diagnose(observation);
-        if (!report.findings().isEmpty()) {
-            return toFailureCause(report.findings().get(0));
-        }
-        return new FailureCause.Unknown(
-                report.healthy()
-                        ? "The member is healthy, and there is no sign that its data is unusable."
-                        : "Cannot determine why this member is down. " + report.summary()
-                                + " etcd's log shows no known error.");
+    private DataVerdict assess(HealthObservation observation) {
+        Assessment assessment = localEtcd.assess(observation);
+        return new DataVerdict(assessment.uniqueWrites(), DataVerdict.findDoubt(assessment));
     }
 
-    private static FailureCause toFailureCause(FindingView finding) {
-        if (finding.id().equals(DiagnosisId.MEMBER_STALLED.wireName())) {
-            return new FailureCause.Stalled(finding.diagnosis());
-        }
-        return switch (finding.recovery()) {
-            case RECOMMENDED -> new FailureCause.Recoverable(finding.id(), finding.diagnosis());
-            case OPERATOR_DECISION ->
-                new FailureCause.OperatorDecision(
-                        finding.id(), finding.diagnosis(), List.of(RecoverGates.RUN_DIAGNOSE));
-            case NOT_RECOMMENDED -> new FailureCause.NotRecoverable(finding.id(), finding.diagnosis());
-        };
+    /** Compares the data again, now that etcd can no longer change it. The next evaluation uses the result. */
+    void compareStoppedData(OperationRun run) {
+        HealthObservation observation = observer.observe();
+        DataVerdict stopped = Objects.requireNonNull(verdict).and(inspector.compare(observation, observation.cluster()));
+        verdict = stopped;
+        run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(stopped.isRedundant()));
     }
 }

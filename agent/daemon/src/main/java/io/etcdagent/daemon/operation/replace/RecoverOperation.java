@@ -1,9 +1,8 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.data.SnapshotException;
@@ -11,10 +10,8 @@ import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
@@ -32,9 +29,7 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
@@ -70,14 +65,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     private final SafeStop stop;
     private final MemberReplacement replacement;
     private final MemberData memberData;
-    private final OtherClusterDetector otherClusters;
-    private final RebuildDetector rebuildDetector;
-
-    /**
-     * Whether this recovery has stopped a member of a cluster that has since been rebuilt. That member is never
-     * restarted.
-     */
-    private boolean stoppedOldMember;
+    
 
     RecoverOperation(
             OperationRun run,
@@ -89,9 +77,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             RecoverGateCheck gateCheck,
             EtcdFailover etcd,
             MemberData memberData,
-            StagingEtcd stagingEtcd,
-            OtherClusterDetector otherClusters,
-            RebuildDetector rebuildDetector) {
+            StagingEtcd stagingEtcd) {
         super(run);
         this.localEtcd = localEtcd;
         this.observer = observer;
@@ -103,8 +89,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         this.replacement = new MemberReplacement(
                 run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd, this);
         this.memberData = memberData;
-        this.otherClusters = otherClusters;
-        this.rebuildDetector = rebuildDetector;
+        
     }
 
     @Override
@@ -117,16 +102,9 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         if (run.checkpoint().isCommittedMembershipChange()) {
             return resume();
         }
-        Optional<MemberList> previousCluster = Optional.empty();
         try {
-            previousCluster = switchToRebuiltCluster();
             stop.acquireLock();
             stop.awaitGates();
-            ClusterView cluster = observer.observeCluster();
-            Optional<String> warning = previousCluster.isPresent() || rebuildDetector.isLocalNodeExcluded(cluster)
-                    ? rebuildDetector.newerDataWarning(cluster)
-                    : gateCheck.stalledDataWarning();
-            warning.ifPresent(run::reportProgress);
             blockStartIfEmpty();
             takeSnapshot();
             writeOrReuseRecord();
@@ -138,82 +116,20 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             run.enterPhase(Phase.STOP, "ensuring that etcd is stopped");
             stop.recheck();
             stopEtcd();
-            ReplacementPlan plan = plan();
+            gateCheck.compareStoppedData(run);
+ReplacementPlan plan = plan();
             // Check again, because the stop affects the cluster if the member was actually running.
             stop.recheckAndCommit();
-            if (warning.isPresent()) {
-                replacement.keepOldData();
-            }
-            OperationResult result = replacement.start(plan);
-            return warning.isPresent() ? withDataWarning(result, warning.get()) : result;
+            return replacement.start(plan);
         } catch (OperationAbortedException e) {
             memberData.removeStartInhibitor(run.id());
-            OperationResult result = procedure.undo(run, e);
-            stop.releaseLock();
-            if (!result.unfinished()) {
-                // If the undo is unfinished, stay in the rebuilt cluster so that crash recovery can remove the record.
-                previousCluster.ifPresent(otherClusters::switchTo);
-            }
-            return stoppedOldMember
-                    ? result.withEtcdDown(OperationKind.RECOVER, "etcd stays stopped, because its cluster was rebuilt.")
-                    : result;
+            return procedure.undo(run, e);
         } finally {
             stop.releaseLock();
         }
     }
 
-    /** Puts the warning before the other details. */
-    static OperationResult withDataWarning(OperationResult result, String warning) {
-        Notice notice = result.notice();
-        return result.withNotice(new Notice(notice.summary(), List.of(), notice.next())
-                .withDetail(warning)
-                .withDetails(notice.details()));
-    }
-
     // ---- before the point of no return ----
-
-    /**
-     * If the cluster was rebuilt, checks the gates in the new cluster and then switches the agent to it.
-     *
-     * @return the cluster to switch back to if the recovery is undone, or empty if the agent did not switch
-     */
-    private Optional<MemberList> switchToRebuiltCluster() throws OperationAbortedException, InterruptedException {
-        Optional<MemberList> rebuiltMembers = otherClusters.findRebuiltCluster();
-        if (rebuiltMembers.isEmpty()) {
-            return Optional.empty();
-        }
-        ClusterView preview = otherClusters.preview(rebuiltMembers.get());
-        FailureCause cause = rebuildDetector.failureCause(preview);
-        List<GateView> failedGates = Gate.failed(gateCheck.evaluateBeforeJoining(run.request(), preview, cause));
-        if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.refused(failedGates);
-        }
-        Optional<MemberList> previousMembers = observer.observeCluster().members();
-        // The member list is checkpointed with the next phase, so that a restarted agent can switch back.
-        previousMembers
-                .map(members -> PersistedMembers.of(
-                        members, Optional.empty(), run.time().now()))
-                .ifPresent(origin -> run.updateCheckpoint(checkpoint -> checkpoint.withOrigin(origin)));
-        gateCheck.setFailureCause(cause);
-        stopOldMember();
-        run.reportProgress("joining cluster " + rebuiltMembers.get().clusterId().hex());
-        otherClusters.switchTo(rebuiltMembers.get());
-        procedure.localNode().ifPresent(node -> run.setMember(node.cluster(), node.member()));
-        return previousMembers;
-    }
-
-    /**
-     * Stops a local member of the old cluster, so that it cannot restore the quorum of that cluster. The stop is safe,
-     * because the old cluster has already lost its quorum.
-     */
-    private void stopOldMember() throws OperationAbortedException, InterruptedException {
-        run.enterPhase(Phase.CHECK, "the cluster was rebuilt on another host");
-        if (!run.mustStayStopped()) {
-            run.reportProgress("stopping etcd, which still belongs to the old cluster");
-            stopEtcd();
-            stoppedOldMember = true;
-        }
-    }
 
     /**
      * Creates the start inhibitor early, because the snapshot can take minutes and a reboot would start etcd without
@@ -297,11 +213,6 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
     }
 
-    @Override
-    public boolean addsLearner(ReplacementContext context) {
-        return context.supportsLearners();
-    }
-
     /**
      * Releases the disruption record until the other voters are healthy or removed, because the record would block
      * their recovery. This is safe: this node has no member, and the gates prevent any stop while a voter is down.
@@ -321,14 +232,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         String labels = Member.labels(downVoters);
         return Notice.of("Recovery " + operationId + " is suspended while another voter is down: " + labels + ".")
                 .withDetail("The dead member was removed, but etcd refuses to add the new one.")
-                .withDetail("The agent resumes the recovery once all other voters are healthy or removed.")
-                .withNext(NextStep.run("etcd-agentctl diagnose")
-                        .on(downVoters.stream().map(Member::hostName).toList()))
-                .withNext(new NextStep(
-                                "If that host is permanently lost",
-                                "etcd-agentctl remove " + downVoters.get(0).id().hex())
-                        .on(NextStep.Scope.HEALTHY_HOST)
-                        .onlyIf(NextStep.Condition.HOST_LOST));
+                .withDetail("The agent resumes the recovery once all other voters are healthy or removed.");
     }
 
     /** Ends a recovery that has removed the dead member but cannot add a new one. The recovery can be run again. */
@@ -353,7 +257,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             // etcd is left as it is, because that member may be serving.
             return run.fail(Notice.of("Recovery failed.")
                     .withDetail("The removed member is listed again, so the cluster was rolled back or forked.")
-                    .withNext(NextStep.diagnose()));
+                    );
         }
         Notice notice =
                 Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
@@ -368,7 +272,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
         return run.fail(
                 notice.withDetail(observer.observeCluster().failureTolerance().describe())
-                        .withNext("After fixing the cause", "etcd-agentctl recover"));
+                        .withNext(Steps.RECOVER.withPurpose("After fixing the cause")));
     }
 
     @Override
@@ -388,15 +292,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     private OperationResult resume() throws InterruptedException {
         Phase phase = run.checkpoint().phase();
         run.events().enterPhase(phase, "resuming the replacement in phase " + phase.wireName());
-        Optional.ofNullable(run.checkpoint().replacement())
-                .flatMap(ReplacementPlan::added)
-                .ifPresent(run::setMember);
-        try {
-            stop.restoreRecord();
-        } catch (CoordinationException | OperationAbortedException e) {
-            return unfinishedResult("Cannot restore the disruption record: " + e.getMessage());
-        }
-        Optional<OperationResult> blockedResult = phase == Phase.REMOVE ? recheckRemoval() : Optional.empty();
+        Optional<OperationResult> blockedResult = replacement.restoreRecord(stop).or(() -> phase == Phase.REMOVE ? recheckRemoval() : Optional.empty());
         return blockedResult.isPresent() ? blockedResult.get() : replacement.resume();
     }
 
@@ -449,18 +345,8 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     @Override
     protected OperationResult dryRun() {
         enterDryRun();
-        Optional<MemberList> rebuiltMembers = otherClusters.findRebuiltCluster();
-        List<GateView> gates;
-        ClusterView cluster;
-        if (rebuiltMembers.isPresent()) {
-            cluster = otherClusters.preview(rebuiltMembers.get());
-            run.reportProgress("would stop etcd if it is running, and join the rebuilt cluster "
-                    + rebuiltMembers.get().clusterId().hex());
-            gates = gateCheck.evaluateBeforeJoining(run.request(), cluster, rebuildDetector.failureCause(cluster));
-        } else {
-            gates = gateCheck.dryRun(run.request());
-            cluster = observer.observeCluster();
-        }
+        List<GateView> gates = gateCheck.awaitConclusive(run, () -> gateCheck.dryRun(run.request()));
+ClusterView cluster = observer.observeCluster();
         Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
         if (configuredMember.isPresent() && cluster.members().isPresent()) {
             reportPlan(new ReplacementContext(configuredMember.get(), cluster));

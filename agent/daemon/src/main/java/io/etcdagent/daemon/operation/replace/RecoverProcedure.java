@@ -1,16 +1,12 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.Keys;
-import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.operation.ClusterObserver;
@@ -27,7 +23,6 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
@@ -45,8 +40,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
     private final EtcdFailover etcd;
     private final MemberData memberData;
     private final StagingEtcd stagingEtcd;
-    private final OtherClusterDetector otherClusters;
-    private final RebuildDetector rebuildDetector;
+    private final DataInspector inspector;
 
     /**
      * Creates the procedure.
@@ -65,9 +59,8 @@ public final class RecoverProcedure extends ReplacementProcedure {
             MemberData memberData,
             StagingEtcd stagingEtcd,
             RestoredData restoredData,
-            OtherClusterDetector otherClusters,
-            Supplier<Optional<LocalNode>> configuredNode,
-            Keys keys) {
+            DataInspector inspector,
+            Supplier<Optional<LocalNode>> configuredNode) {
         super(localEtcd, coordination, lifecycle, restoredData, configuredNode);
         this.observer = observer;
         this.connections = connections;
@@ -75,8 +68,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
         this.etcd = etcd;
         this.memberData = memberData;
         this.stagingEtcd = stagingEtcd;
-        this.otherClusters = otherClusters;
-        this.rebuildDetector = new RebuildDetector(localEtcd, connections, restoredData, keys.rebuild());
+        this.inspector = inspector;
     }
 
     @Override
@@ -91,8 +83,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
 
     @Override
     public Optional<OperationGates> admissionGates() {
-        // Only the operation can evaluate the gates in a rebuilt cluster.
-        return otherClusters.findRebuiltCluster().isPresent() ? Optional.empty() : Optional.of(newGateCheck());
+        return  Optional.of(newGateCheck());
     }
 
     @Override
@@ -107,14 +98,12 @@ public final class RecoverProcedure extends ReplacementProcedure {
                 newGateCheck(),
                 etcd,
                 memberData,
-                stagingEtcd,
-                otherClusters,
-                rebuildDetector);
+                stagingEtcd);
     }
 
     private RecoverGateCheck newGateCheck() {
         return new RecoverGateCheck(
-                localEtcd, observer, stopGates, memberData, stagingEtcd, rebuildDetector, this::localNode);
+                localEtcd, observer, stopGates, memberData, stagingEtcd, inspector, this::localNode);
     }
 
     @Override
@@ -125,42 +114,20 @@ public final class RecoverProcedure extends ReplacementProcedure {
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         memberData.removeStartInhibitor(checkpoint.operationId());
-        if (checkpoint.origin() != null && PhaseRules.mayHaveWrittenRecord(checkpoint.phase())) {
-            // The record is stored in the rebuilt cluster, but an interrupted cleanup may already have switched back.
-            otherClusters.switchToRebuiltCluster();
-        }
         super.cleanUp(checkpoint);
-    }
-
-    /**
-     * Switches back to the old cluster. A reboot restarts the old member, and the next recovery stops that member only
-     * if the agent is monitoring the old cluster.
-     */
-    @Override
-    void switchBack(OperationCheckpoint checkpoint) {
-        PersistedMembers origin = checkpoint.origin();
-        if (origin == null || checkpoint.isCommittedMembershipChange()) {
-            return;
-        }
-        MemberList members = origin.toMemberList();
-        if (!observer.observeCluster().members().map(MemberList::clusterId).equals(Optional.of(members.clusterId()))) {
-            otherClusters.switchTo(members);
-        }
     }
 
     @Override
     public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
-        otherClusters.switchToRebuiltCluster();
         ClusterView cluster = observer.observeCluster();
-        if (cluster.isListStale()) {
+        if (cluster.isListStale() && !MemberReplacement.isSuperseded(checkpoint, cluster)) {
             memberData.completeInstallation(checkpoint);
-            // The quorum may be permanently lost, so a rebuild must still be accepted.
+            // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
             return Optional.of(new PendingWork.MemberUnhealthy(Notice.of(
                             "Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
                     .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
                             + memberData.snapshotPath(checkpoint.operationId()))
-                    .withNext(new NextStep("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")
-                            .onlyIf(NextStep.Condition.QUORUM_LOST))));
+                    ));
         }
         return checkSuspension(checkpoint, cluster);
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.PhaseRules;
@@ -68,12 +69,6 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     abstract Optional<DisruptionRecord.StoredDisruption> readOwnedRecord(String operationId)
             throws CoordinationException;
 
-    /**
-     * Switches the agent back to the cluster that it monitored before the operation. Called after the disruption record
-     * has been removed.
-     */
-    void switchBack(OperationCheckpoint checkpoint) {}
-
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         // In the earlier phases, the agent may still be monitoring a cluster that has permanently lost its quorum.
@@ -91,7 +86,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         if (stored.isPresent()) {
             coordination.record().clear(stored.get().token());
         }
-        switchBack(checkpoint);
+        
         coordination.store().write(checkpoint.afterUndo(OperationState.FAILED));
         log.warn(
                 "Operation {} on member {} ended without changing anything. To retry, run: etcd-agentctl {}",
@@ -110,7 +105,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
                         run.undo(reason).withEtcdDown(kind(), "etcd was stopped and has not been restarted.");
                 return result.withNotice(result.notice()
                         .withDetail("Cannot start etcd safely: " + e.getMessage())
-                        .withNext("After fixing the cause", "etcd-agentctl start"));
+                        .withNext(Steps.START.withPurpose("After fixing the cause")));
             } catch (UnitException e) {
                 // systemd may still stop the unit. Crash recovery retries the start and completes the undo.
                 return reason.toResult(kind()).withPendingCleanup("Cannot start etcd again yet: " + e.getMessage());

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.assessment.LocalData;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.assessment.RebuildSource;
 import io.etcdagent.daemon.backup.BackupFiles;
@@ -133,15 +134,6 @@ public final class RestoredData {
 
     WalWrites readWal() throws IOException {
         return WalWrites.read(walDirectory(), LockTable.system());
-    }
-
-    /** Returns the cluster ID in the local WAL, or empty if it cannot be read. */
-    Optional<ClusterId> localClusterId() {
-        try {
-            return data().readMetadata().map(metadata -> new ClusterId(metadata.clusterId()));
-        } catch (IOException e) {
-            return Optional.empty();
-        }
     }
 
     private Path walDirectory() throws IOException {
@@ -401,10 +393,7 @@ public final class RestoredData {
 
     /** Returns the ID of the cluster that {@link #restore} has created. */
     ClusterId stagedClusterId() throws IOException {
-        return new ClusterId(data().staging()
-                .readMetadata()
-                .orElseThrow(() -> new IOException("The restored data has no WAL"))
-                .clusterId());
+        return LocalData.read(data().staging().walPath()).cluster().orElseThrow(() -> new IOException("The restored data has no WAL"));
     }
 
     /** Marks the staged data as complete. */
@@ -474,11 +463,9 @@ public final class RestoredData {
      */
     boolean isInstalledDataLost(String oldClusterId) {
         try {
-            String actualId = localClusterId().map(ClusterId::hex).orElse(null);
-            if (actualId == null) {
-                return Files.notExists(walDirectory())
-                        || MemberFiles.segments(walDirectory()).isEmpty();
-            }
+            LocalData local = LocalData.read(walDirectory());
+String actualId = local.cluster().map(ClusterId::hex).orElse(null);
+if (actualId == null || local.isAbsent()) { return local.isAbsent(); }
             return readManifest()
                     .map(RebuildManifest::clusterId)
                     .map(expectedId -> !expectedId.equals(actualId))

@@ -34,7 +34,7 @@ class MemberDataTest {
     void check_sameFileSystem_requiresSpaceForDataAndSnapshot() throws IOException {
         createMemberFiles();
 
-        DataState.Movable movable = assertMovable(memberData().check(400 * MIB));
+        DataState.Movable movable = assertMovable(memberData().check(400 * MIB, 400 * MIB));
 
         assertEquals((400 + 100 + 256 + 400) * MIB, movable.requiredBytes());
         assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
@@ -50,7 +50,7 @@ class MemberDataTest {
         assumeTrue(Files.isDirectory(tmpfs) && device(tmpfs) != device(directory), "requires two file systems");
         createMemberFiles();
 
-        DataState.Movable movable = assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs).check(400 * MIB));
+        DataState.Movable movable = assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs).check(400 * MIB, 400 * MIB));
 
         assertEquals((400 + 100 + 256) * MIB, movable.requiredBytes());
         assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
@@ -58,12 +58,12 @@ class MemberDataTest {
 
     @Test
     void check_listsExistingData() throws IOException {
-        assertEquals(List.of(), assertMovable(memberData().check(0)).paths());
+        assertEquals(List.of(), assertMovable(memberData().check(0, 0)).paths());
         createMemberFiles();
 
         assertEquals(
                 List.of(dataPath().resolve("member")),
-                assertMovable(memberData().check(0)).paths());
+                assertMovable(memberData().check(0, 0)).paths());
     }
 
     @Test
@@ -71,17 +71,17 @@ class MemberDataTest {
         Files.createDirectories(dataPath());
         Files.createSymbolicLink(dataPath().resolve("member"), directory);
 
-        assertInstanceOf(DataState.Immovable.class, memberData().check(0));
+        assertInstanceOf(DataState.Immovable.class, memberData().check(0, 0));
     }
 
     @Test
     void check_unknownSpaceOrDirectory_isImmovable() throws IOException {
         MemberData missingStateDirectory = new MemberData(Optional.of(dataDirectory()), directory.resolve("none"));
-        DataState.Immovable unreadable = assertInstanceOf(DataState.Immovable.class, missingStateDirectory.check(0));
+        DataState.Immovable unreadable = assertInstanceOf(DataState.Immovable.class, missingStateDirectory.check(0, 0));
         assertTrue(unreadable.reason().contains("cannot determine the free disk space"), unreadable.reason());
 
         MemberData withoutDataDirectory = new MemberData(Optional.empty(), directory);
-        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, withoutDataDirectory.check(0));
+        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, withoutDataDirectory.check(0, 0));
         assertTrue(immovable.remedy().contains("etcd-agent --check-config"), immovable.remedy());
         assertThrows(IOException.class, withoutDataDirectory::directory);
         assertEquals(0, withoutDataDirectory.sizeBytes());

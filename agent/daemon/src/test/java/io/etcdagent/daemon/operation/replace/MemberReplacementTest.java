@@ -170,11 +170,6 @@ final class MemberReplacementTest {
     private static final class ComparisonOnlyExtension implements MemberReplacement.Extension {
 
         @Override
-        public boolean addsLearner(ReplacementContext context) {
-            throw new AssertionError("The member was added again");
-        }
-
-        @Override
         public OperationResult onAddRefused(List<Member> downVoters) {
             throw new AssertionError("The member was added again");
         }

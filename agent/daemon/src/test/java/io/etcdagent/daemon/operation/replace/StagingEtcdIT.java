@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.assessment.LocalData;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -78,7 +79,7 @@ final class StagingEtcdIT {
 
             assertEquals(
                     MemberId.parse(learnerId),
-                    new MemberId(data.readMetadata().orElseThrow().memberId()));
+                    LocalData.read(data.walPath()).member().orElseThrow());
             Await.until(
                     "the learner has the key",
                     TIMEOUT,
@@ -105,7 +106,7 @@ final class StagingEtcdIT {
             data.unblockStart();
             member.start();
             cluster.awaitHealthy(TIMEOUT);
-            assertTrue(data.readMetadata().isPresent());
+            assertTrue(LocalData.read(data.walPath()).member().isPresent());
         }
     }
 

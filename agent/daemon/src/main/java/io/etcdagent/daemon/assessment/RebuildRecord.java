@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation.replace;
+package io.etcdagent.daemon.assessment;
 
 import static io.etcdagent.daemon.coordination.FieldRules.require;
 
@@ -16,23 +16,19 @@ import org.jspecify.annotations.Nullable;
  * @param revision the revision of the source before the bump
  * @param index the last Raft index of the old cluster that the source covered, or 0 if the source came from another
  *     cluster
- * @param lossless true if the operator accepted no loss of writes, neither by restoring a backup nor by overriding a
- *     gate. Otherwise absent, so that version 0.1.0 can read the record
+ * @param sourceClusterId the cluster from which the source came, or null if that is unknown or version 0.1.0 wrote the
+ *     record
  */
 @Json
 public record RebuildRecord(
         String clusterId,
         long revision,
         long index,
-        @Nullable Boolean lossless) {
+        @Nullable String sourceClusterId) {
 
     public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.strict(RebuildRecord.class, (record, name) -> {
         require("clusterId", FieldRules.isHexId(record.clusterId()));
         require("revision", record.revision() >= 0);
         require("index", record.index() >= 0);
     });
-
-    boolean isLossless() {
-        return Boolean.TRUE.equals(lossless);
-    }
 }
