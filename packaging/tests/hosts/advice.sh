@@ -126,8 +126,8 @@ scenario_advice_unique_writes_need_consent_and_are_kept() {
         # shellcheck disable=SC2086 # split into arguments
         assert exits_with 3 ctl host3 $command --yes && assert output_contains loss-accepted || return 1
     done
-    # The agent is killed while it copies the data.
-    (await 60 grep -q '"phase":"bootstrap"' "$(host_root host3)/var/lib/etcd-agent/operation.json" &&
+    # The agent is killed while it verifies the new member.
+    (await 60 grep -q '"phase":"verify"' "$(host_root host3)/var/lib/etcd-agent/operation.json" &&
         leases=$(lock_leases host1) && on_host host3 systemctl kill -s KILL etcd-agent && revoke_leases host1 "$leases") &
     consent=host3 follow_advice host3 diagnose && assert wait $! && assert output_contains resuming && assert output_contains 'Keep the old data' || return 1
     [[ $output != *'rm -r'* ]] || fail "a deletion is suggested" || return 1

@@ -439,8 +439,8 @@ class OperationSimulationTest {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"SNAPSHOT", "RECORD", "STOP"})
-    void recover_rebootAfterSwitchToRebuiltCluster_canBeRepeated(Phase phase) {
+    @EnumSource(names = {"QUEUE", "CHECK", "RECORD"})
+void join_rebootAfterSwitchToRebuiltCluster_canBeRepeated(Phase phase) {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, Faults.NONE);
             SimulatedHost peer = cluster.peer;
@@ -454,8 +454,8 @@ class OperationSimulationTest {
                     peer.reboot();
                 }
             });
-            cluster.submit(peer, OperationRequest.of(OperationKind.RECOVER));
-            cluster.awaitIdle(peer);
+            cluster.submit(peer, OperationRequest.of(OperationKind.JOIN).withEndpoint(cluster.host.agentEndpoint().toString())); cluster.awaitIdle(peer);
+peer.unit().startManually();
             cluster.settle();
             assertNotEquals(EtcdNode.Phase.DOWN, cluster.etcd.node(peer.name()).phase());
 
