@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.protocol.NextStep;
 import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.base.DescribedPredicate.not;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.assignableTo;
@@ -131,6 +132,11 @@ class LayersTest {
                 .should()
                 .notDependOnEachOther()
                 .check(CLASSES);
+    }
+
+    @Test
+    void observation_givesNoAdvice() {
+        noClasses().that().resideInAPackage(packageName("cluster")).should().dependOnClassesThat().belongToAnyOf(NextStep.class).check(CLASSES);
     }
 
     /** Every start of etcd goes through the preflight check. */

@@ -441,7 +441,7 @@ public final class Operations implements AutoCloseable {
     public List<GateView> withPlan(List<GateView> gates) {
         List<NextStep> steps = Gate.failed(gates).isEmpty() ? List.of() : localEtcd.nextSteps(pendingWork().intent());
         return gates.stream()
-                .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null || gate.is(GateId.LOSS_ACCEPTED) ? gate : gate.withNext(steps))
+                .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null  ? gate : gate.withNext(steps))
                 .toList();
     }
 
