@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.advice;
+
+import org.jspecify.annotations.NullMarked;
