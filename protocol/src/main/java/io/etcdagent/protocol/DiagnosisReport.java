@@ -27,12 +27,25 @@ public record DiagnosisReport(
         List<RuledOutView> ruledOut,
         List<String> logTail,
         List<String> skippedChecks,
-        String checkedAt, @Nullable RepairAction action, List<NextStep> next) {
+        String checkedAt,
+        @Nullable RepairAction action,
+        List<NextStep> next) {
 
     /** Returns a copy in which the parts that quote etcd's log are replaced. */
     public DiagnosisReport withLogLines(List<FindingView> findings, List<RuledOutView> ruledOut, List<String> logTail) {
         return new DiagnosisReport(
-                memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt, action, next);
+                memberId,
+                memberName,
+                host,
+                healthy,
+                summary,
+                findings,
+                ruledOut,
+                logTail,
+                skippedChecks,
+                checkedAt,
+                action,
+                next);
     }
 
     /**

@@ -38,7 +38,7 @@ final class DiagnoseCommand implements Subcommand {
                             ? Color.GREEN.apply("No problems found with " + subject + ".")
                             : Color.RED.apply(subject + " is unhealthy, but no known cause was found."));
             lines.add("  " + report.summary());
-lines.addAll(NoticeLayout.formatNextSteps(report.next()));
+            lines.addAll(NoticeLayout.formatNextSteps(report.next()));
         }
         for (int i = 0; i < findings.size(); i++) {
             if (i > 0) {

@@ -23,7 +23,7 @@ import picocli.CommandLine.Parameters;
             "This is also how a host returns to a cluster that was rebuilt, restored or forked without it.",
             "With --replace, a dead member is removed first. A live member is removed last, after the new one has been verified.",
             "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss.",
-                "Gates that can be overridden: host-lost, no-alarm, preflight, settled."
+            "Gates that can be overridden: host-lost, no-alarm, preflight, settled."
         },
         footer = {
             "  etcd-agentctl join https://10.0.0.1:2379 --dry-run",

@@ -1,6 +1,5 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.protocol.RepairAction;
 import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_CLUSTER;
 import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_NODE;
 import static io.etcdagent.ctl.ResponseFixtures.STARTED_AT;
@@ -35,6 +34,7 @@ import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.FakeAgent.Script;
 import io.etcdagent.protocol.json.Messages;
@@ -231,7 +231,11 @@ final class InspectCommandsTest extends CtlFixture {
                 "Summary.",
                 findings,
                 ruledOut,
-                List.of("last log line"), List.of(), STARTED_AT, RepairAction.NONE, List.of()));
+                List.of("last log line"),
+                List.of(),
+                STARTED_AT,
+                RepairAction.NONE,
+                List.of()));
     }
 
     @Test

@@ -81,14 +81,7 @@ class SimulatedCommandsTest extends CtlFixture {
 
     @ParameterizedTest
     @ValueSource(
-            strings = {
-                "recover",
-                "leave",
-                "remove 1f",
-                "join http://host1:2379",
-                "alarms clear",
-                "update-peer-url"
-            })
+            strings = {"recover", "leave", "remove 1f", "join http://host1:2379", "alarms clear", "update-peer-url"})
     void parse_commandWithPrompt_requiresConfirmation(String arguments) {
         String line = "etcd-agentctl " + arguments;
 
@@ -107,7 +100,8 @@ class SimulatedCommandsTest extends CtlFixture {
                 List.of(),
                 false,
                 RetryOption.override(GateId.HOST_LOST),
-                null, null);
+                null,
+                null);
         startRefusingAgent(gate);
         String line = "etcd-agentctl remove 1f --yes";
 

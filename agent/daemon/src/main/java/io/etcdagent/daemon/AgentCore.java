@@ -1,14 +1,13 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.cluster.RollbackDetector;
-import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
+import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.metrics.EventCounters;
@@ -46,6 +45,7 @@ import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.rollout.UpgradeSteps;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -70,14 +70,17 @@ public final class AgentCore implements AutoCloseable {
      * @param pendingRestart checks whether etcd has to restart to pick up a change
      */
     public record DataAccess(
-            Function<HealthObservation, Assessment> assessor, Function<Intent, List<NextStep>> planner,
+            Function<HealthObservation, Assessment> assessor,
+            Function<Intent, List<NextStep>> planner,
             Supplier<PendingRestart> pendingRestart,
             Supplier<List<URI>> listenUrls,
             MemberData memberData,
             StagingEtcd stagingEtcd,
             PeerCheck peerCheck,
             RestoredData restoredData,
-            DataInspector inspector, OtherClusterDetector otherClusters, RollbackDetector rollbacks,
+            DataInspector inspector,
+            OtherClusterDetector otherClusters,
+            RollbackDetector rollbacks,
             StorageLimits storage,
             UpgradeCheck upgradeCheck,
             Backups backups) {}
@@ -137,7 +140,8 @@ public final class AgentCore implements AutoCloseable {
                 data.listenUrls(),
                 () -> host.preflight().check(cluster.latestView()),
                 data.pendingRestart(),
-                data.assessor(), data.planner(),
+                data.assessor(),
+                data.planner(),
                 cluster::configuredMember,
                 cluster::localNode);
         observer = cluster.health()::refreshOrUnknown;
@@ -178,7 +182,8 @@ public final class AgentCore implements AutoCloseable {
                                 data.memberData(),
                                 data.stagingEtcd(),
                                 data.restoredData(),
-                                data.inspector(), cluster::configuredNode),
+                                data.inspector(),
+                                cluster::configuredNode),
                         new RebuildProcedure(
                                 localEtcd,
                                 observer,
@@ -208,7 +213,9 @@ public final class AgentCore implements AutoCloseable {
                                         data.peerCheck(),
                                         host.preflight(),
                                         data.otherClusters(),
-                                        data.rollbacks(), cluster::disruptionRecordOf, data.inspector(),
+                                        data.rollbacks(),
+                                        cluster::disruptionRecordOf,
+                                        data.inspector(),
                                         host.identity().host())),
                         new DefragmentProcedure(localEtcd, lifecycle, gates, data.storage()),
                         new NospaceProcedure(

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.api.DataApi;
 import io.etcdagent.daemon.api.HealthApi;
 import io.etcdagent.daemon.api.LockApi;
 import io.etcdagent.daemon.api.OperationsApi;
 import io.etcdagent.daemon.api.RolloutsApi;
+import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.RollbackDetector;
@@ -130,7 +130,8 @@ public final class AgentServices {
 
     /** Returns the assessment on which a diagnosis would be based now. Blocks as long as a diagnosis. */
     public Assessment assess() {
-        return services.assess(cluster.health().refreshOrUnknown(), core.operations().intent());
+        return services.assess(
+                cluster.health().refreshOrUnknown(), core.operations().intent());
     }
 
     public AgentApi api() {
@@ -147,10 +148,7 @@ public final class AgentServices {
     }
 
     private AgentApi createApi(
-            HealthApi healthApi,
-            AgentMetrics metrics,
-            RollbackDetector rollbacks,
-            EventCounters counters) {
+            HealthApi healthApi, AgentMetrics metrics, RollbackDetector rollbacks, EventCounters counters) {
         return new AgentApi(
                 healthApi,
                 new OperationsApi(
@@ -214,8 +212,7 @@ public final class AgentServices {
                         tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
                         listenerError.get())
                 .flatMap(Optional::stream);
-        Stream<Notice> peerUrlProblem = findOutdatedPeerUrl().stream()
-                .map(change -> Notice.of(change.describe()));
+        Stream<Notice> peerUrlProblem = findOutdatedPeerUrl().stream().map(change -> Notice.of(change.describe()));
         return Stream.concat(problems.map(Notice::of), peerUrlProblem).toList();
     }
 

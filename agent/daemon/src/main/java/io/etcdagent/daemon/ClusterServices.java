@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterProbe;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -20,7 +21,6 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.rollout.ClusterKey;
@@ -168,12 +168,17 @@ public final class ClusterServices {
      * next health check has completed.
      */
     void switchTo(Optional<PersistedMembers> members) {
-        requestSwitch(members); health.refreshOrUnknown();
-// Until that check, the watch could still connect to a previous cluster that is live.
-sharedState.reconnect(); }
+        requestSwitch(members);
+        health.refreshOrUnknown();
+        // Until that check, the watch could still connect to a previous cluster that is live.
+        sharedState.reconnect();
+    }
 
-/** Like {@link #switchTo}, for the health check itself, which cannot wait for the next one. */
-void requestSwitch(Optional<PersistedMembers> members) { probe.reset(members); sharedState.reconnect(); }
+    /** Like {@link #switchTo}, for the health check itself, which cannot wait for the next one. */
+    void requestSwitch(Optional<PersistedMembers> members) {
+        probe.reset(members);
+        sharedState.reconnect();
+    }
 
     /** Returns the disruption record of the given cluster, which need not be the agent's current cluster. */
     DisruptionRecord disruptionRecordOf(ClusterView cluster) {

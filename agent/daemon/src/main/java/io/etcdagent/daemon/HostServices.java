@@ -1,17 +1,10 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.advice.RepairPlanner;
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.assessment.UniqueWrites;
-import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.daemon.assessment.Assessment.Intent;
-import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.advice.RepairPlanner;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.cluster.Quorum;
-import io.etcdagent.daemon.diagnosis.Context;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.backup.Backups;
@@ -22,12 +15,18 @@ import io.etcdagent.daemon.cluster.ConnectivityMonitor;
 import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.NewConnectionProbe;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.diagnosis.Context;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.discovery.LocalMember;
@@ -49,6 +48,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.net.URI;
 import java.util.List;
@@ -79,7 +79,7 @@ final class HostServices implements AgentCore.Extension {
     private final PreflightMonitor preflightMonitor;
     private final RestoredData restoredData;
     private final DataInspector inspector;
-private final Diagnostics diagnostics;
+    private final Diagnostics diagnostics;
     private final DiskSpaceReports diskSpace;
     private final InvalidValueScanner invalidValues;
     private final Backups backups;
@@ -113,8 +113,11 @@ private final Diagnostics diagnostics;
                 host.connections(),
                 CoreConfig.bootstrapPeers(config).clientUrls(),
                 cluster::latestView,
-                cluster::switchTo, cluster.probe()::preview, time);
-inspector = new DataInspector(() -> configTracker.current().member(), host.connections(), config.keys(), rollbacks::highWaterMark);
+                cluster::switchTo,
+                cluster.probe()::preview,
+                time);
+        inspector = new DataInspector(
+                () -> configTracker.current().member(), host.connections(), config.keys(), rollbacks::highWaterMark);
         newConnections = new NewConnectionProbe(
                 host.connections(),
                 tls,
@@ -154,10 +157,7 @@ inspector = new DataInspector(() -> configTracker.current().member(), host.conne
                 cluster::latestView,
                 time);
         restoredData = new RestoredData(
-                        config.member(),
-                        config.backups().directory(),
-                        platform.etcdSearchPath(),
-                        platform.processLauncher());
+                config.member(), config.backups().directory(), platform.etcdSearchPath(), platform.processLauncher());
         diagnostics = new Diagnostics(
                 host.identity(),
                 host.unit(),
@@ -230,7 +230,8 @@ inspector = new DataInspector(() -> configTracker.current().member(), host.conne
 
     AgentCore.DataAccess newDataAccess() {
         return new AgentCore.DataAccess(
-                observation -> assess(observation, Intent.OPERATING), this::nextSteps,
+                observation -> assess(observation, Intent.OPERATING),
+                this::nextSteps,
                 pendingRestart::check,
                 this::listenUrls,
                 new MemberData(dataDirectory(), state.directory()),
@@ -238,7 +239,9 @@ inspector = new DataInspector(() -> configTracker.current().member(), host.conne
                         () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),
                 new PeerCheck(config.member(), platform.network(), host.time()),
                 restoredData,
-                inspector, otherClusters, rollbacks,
+                inspector,
+                otherClusters,
+                rollbacks,
                 new StorageLimits(
                         this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes, nodeMonitor::isSendingSnapshot),
                 upgradeCheck,
@@ -259,10 +262,15 @@ inspector = new DataInspector(() -> configTracker.current().member(), host.conne
     }
 
     private Context readContext(HealthObservation observation, Intent intent) {
-ClusterView view = observation.cluster();
-        ClusterView target = view.successor().filter(successor -> !view.isSplit()).map(successor -> otherClusters.preview(successor.members())).orElse(view);
+        ClusterView view = observation.cluster();
+        ClusterView target = view.successor()
+                .filter(successor -> !view.isSplit())
+                .map(successor -> otherClusters.preview(successor.members()))
+                .orElse(view);
         return new Context(
-                intent, target, inspector.compare(observation, target),
+                intent,
+                target,
+                inspector.compare(observation, target),
                 state.operationStore().withoutExpectedFindings(host.preflight().check(target)),
                 cachedDisruption(),
                 target.quorum() == Quorum.SERVING ? Optional.empty() : restoredData.bestSource());
@@ -271,9 +279,14 @@ ClusterView view = observation.cluster();
     private List<NextStep> nextSteps(Intent intent) {
         HealthObservation observation = cluster.health().latest();
         // That preflight has not judged this host against a successor.
-        PreflightReport preflight = observation.cluster().successor().isPresent() ? PreflightReport.PASSED : preflightMonitor.latestReport();
-        Context context = new Context(intent, observation.cluster(), UniqueWrites.NONE, preflight, cachedDisruption(), Optional.empty());
-        return RepairPlanner.plan(diagnostics.assessCached(observation, configTracker.current().member(), context)).steps();
+        PreflightReport preflight = observation.cluster().successor().isPresent()
+                ? PreflightReport.PASSED
+                : preflightMonitor.latestReport();
+        Context context = new Context(
+                intent, observation.cluster(), UniqueWrites.NONE, preflight, cachedDisruption(), Optional.empty());
+        return RepairPlanner.plan(diagnostics.assessCached(
+                        observation, configTracker.current().member(), context))
+                .steps();
     }
 
     private Optional<Disruption> cachedDisruption() {
@@ -344,7 +357,11 @@ ClusterView view = observation.cluster();
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
     private ClusterView switchToRestoredCluster(ClusterView view) {
-        rollbacks.acceptedSuccessor(view).map(list -> PersistedMembers.of(list, view.localId(), host.time().now())).ifPresent(members -> cluster.requestSwitch(Optional.of(members)));
+        rollbacks
+                .acceptedSuccessor(view)
+                .map(list ->
+                        PersistedMembers.of(list, view.localId(), host.time().now()))
+                .ifPresent(members -> cluster.requestSwitch(Optional.of(members)));
         return view;
     }
 

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.DiskSpaceReports;
 import io.etcdagent.daemon.cluster.RollbackDetector;
@@ -8,7 +9,6 @@ import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.time.Time;

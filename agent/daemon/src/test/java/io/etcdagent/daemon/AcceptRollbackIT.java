@@ -57,9 +57,7 @@ final class AcceptRollbackIT {
             awaitRolledBack(agents);
             assertEquals(
                     409,
-                    assertThrows(
-                                    AgentProblemException.class,
-                                    () -> accept(first))
+                    assertThrows(AgentProblemException.class, () -> accept(first))
                             .problem()
                             .status());
 

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.code_intelligence.jazzer.junit.FuzzTest;
 import io.etcdagent.daemon.api.Samples;
+import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.backup.Backups.BackupClaim;
 import io.etcdagent.daemon.backup.Backups.LatestBackupRecord;
 import io.etcdagent.daemon.checks.DiskSpaceReports.Report;
@@ -19,7 +20,6 @@ import io.etcdagent.daemon.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutStore.CurrentPointer;
 import io.etcdagent.daemon.rollout.StoredRollouts;

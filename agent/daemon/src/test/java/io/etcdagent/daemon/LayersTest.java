@@ -1,6 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.protocol.NextStep;
 import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.base.DescribedPredicate.not;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.assignableTo;
@@ -28,6 +27,7 @@ import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.Procedures;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashSet;
@@ -136,7 +136,13 @@ class LayersTest {
 
     @Test
     void observation_givesNoAdvice() {
-        noClasses().that().resideInAPackage(packageName("cluster")).should().dependOnClassesThat().belongToAnyOf(NextStep.class).check(CLASSES);
+        noClasses()
+                .that()
+                .resideInAPackage(packageName("cluster"))
+                .should()
+                .dependOnClassesThat()
+                .belongToAnyOf(NextStep.class)
+                .check(CLASSES);
     }
 
     /** Every start of etcd goes through the preflight check. */

@@ -98,10 +98,7 @@ final class RebuildIT {
         points.awaitReached();
         second.restoreEtcdBinary();
 
-        assertSucceeded(second.awaitResult(submitWithRetry(
-                second,
-                givingUpAll(
-                        rebuildRequest()))));
+        assertSucceeded(second.awaitResult(submitWithRetry(second, givingUpAll(rebuildRequest()))));
         points.disarm();
         OperationView result = first.awaitResult(firstOperationId);
 
@@ -113,8 +110,7 @@ final class RebuildIT {
                     TIMEOUT,
                     () -> {
                         // A request triggers the search for other clusters, which otherwise runs once a minute.
-                        agent.awaitResult(
-                                agent.submit(rebuildRequest().withDryRun(true)));
+                        agent.awaitResult(agent.submit(rebuildRequest().withDryRun(true)));
                         return agent.client().health().checks();
                     },
                     checks -> checks.stream()
@@ -140,10 +136,7 @@ final class RebuildIT {
         first.start();
 
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recoveryId + ".db");
-        assertSucceeded(first.awaitResult(submitWithRetry(
-                first,
-                givingUpAll(
-                        rebuildRequest(snapshot.toString())))));
+        assertSucceeded(first.awaitResult(submitWithRetry(first, givingUpAll(rebuildRequest(snapshot.toString())))));
 
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());
@@ -155,8 +148,7 @@ final class RebuildIT {
         String backup = backUp();
         second.breakEtcd();
         third.breakEtcd();
-        OperationRequest request =
-                givingUpAll(rebuildRequest(backup));
+        OperationRequest request = givingUpAll(rebuildRequest(backup));
         assertSucceeded(first.awaitResult(submitWithRetry(first, request)));
         Etcdctl etcd = new Etcdctl(first.endpoint());
         write(first, 20);
@@ -208,8 +200,7 @@ final class RebuildIT {
         String learner = new Etcdctl(first.endpoint()).addLearner("other", "http://127.0.0.1:1", TIMEOUT);
         assertEquals(
                 OperationState.REFUSED,
-                second.awaitResult(submitWithRetry(second, joinRequest(false)))
-                        .state());
+                second.awaitResult(submitWithRetry(second, joinRequest(false))).state());
         assertEquals(oldCluster, second.client().health().cluster().id());
         assertTrue(listFiles(second.stateDirectory()).stream().noneMatch(name -> name.contains(oldCluster)));
         new Etcdctl(first.endpoint()).removeMember(learner, TIMEOUT);
@@ -233,18 +224,14 @@ final class RebuildIT {
             Commands.run(List.of(
                     "sh", "-c", "kill -STOP " + agent.etcd().orElseThrow().pid()));
         }
-        assertRefusedBy(
-                givingUpAll(rebuildRequest()),
-                GateId.NO_QUORUM);
+        assertRefusedBy(givingUpAll(rebuildRequest()), GateId.NO_QUORUM);
 
         second.breakEtcd();
         third.breakEtcd();
         byte[] bytes = Files.readAllBytes(backup);
         bytes[bytes.length - 1] ^= 1;
         Files.write(backup, bytes);
-        assertRefusedBy(
-                givingUpAll(rebuildRequest(backup.toString())),
-                GateId.INTACT_DATA);
+        assertRefusedBy(givingUpAll(rebuildRequest(backup.toString())), GateId.INTACT_DATA);
 
         assertEquals(pid, first.etcd().orElseThrow().pid());
     }
@@ -260,7 +247,8 @@ final class RebuildIT {
         awaitHighWaterMark(second);
         second.breakEtcd();
         third.breakEtcd();
-        OperationView plan = first.awaitResult(submitWithRetry(first, rebuildRequest().withDryRun(true)));
+        OperationView plan =
+                first.awaitResult(submitWithRetry(first, rebuildRequest().withDryRun(true)));
         assertTrue(plan.gates().toString().contains("committed entries are missing"), plan.toString());
 
         // Simulates a power failure that loses the last bbolt commits.

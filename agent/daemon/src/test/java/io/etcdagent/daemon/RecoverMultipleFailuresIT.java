@@ -85,9 +85,14 @@ final class RecoverMultipleFailuresIT {
             loseDisk(failedAgent);
 
             // The plan has one step at a time: two removals, the alarm and the recovery.
-for (int i = 0; i < 4; i++) {
-List<NextStep> plan = failedAgent.client().diagnosis().findings().get(0).nextSteps();
-String step = plan.stream().map(NextStep::text).filter(text -> !text.endsWith("diagnose")).findFirst().orElseThrow();
+            for (int i = 0; i < 4; i++) {
+                List<NextStep> plan =
+                        failedAgent.client().diagnosis().findings().get(0).nextSteps();
+                String step = plan.stream()
+                        .map(NextStep::text)
+                        .filter(text -> !text.endsWith("diagnose"))
+                        .findFirst()
+                        .orElseThrow();
                 if (step.contains("ETCDCTL_")) {
                     Commands.run(List.of(
                             "sh",

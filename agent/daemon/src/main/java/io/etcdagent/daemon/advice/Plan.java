@@ -1,9 +1,10 @@
 package io.etcdagent.daemon.advice;
 
-import java.util.List;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
+import java.util.List;
 import java.util.stream.Stream;
+
 /**
  * One action, after which the planner is asked again.
  *
@@ -21,6 +22,7 @@ public record Plan(RepairAction action, List<NextStep> steps) {
     }
 
     Plan or(List<NextStep> alternatives) {
-        return new Plan(action, Stream.concat(steps.stream(), alternatives.stream()).toList());
+        return new Plan(
+                action, Stream.concat(steps.stream(), alternatives.stream()).toList());
     }
 }

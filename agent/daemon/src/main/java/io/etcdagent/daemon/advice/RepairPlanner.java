@@ -1,37 +1,37 @@
 package io.etcdagent.daemon.advice;
 
-import java.util.Map;
-import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.assessment.Assessment;
-import java.nio.file.Path;
-import io.etcdagent.daemon.etcd.Member;
-import java.util.Optional;
 import io.etcdagent.daemon.assessment.Assessment.Data;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.UnlockRequest;
-import java.util.function.Function;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
-import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.unit.ManualCommands;
-import java.util.ArrayList;
-import java.util.Comparator;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.protocol.RepairAction;
-import io.etcdagent.protocol.ShellWords;
-import io.etcdagent.daemon.discovery.PeerUrlChange;
-import io.etcdagent.protocol.OperationKind;
-import java.util.List;
-import io.etcdagent.daemon.cluster.Quorum;
-import io.etcdagent.daemon.assessment.Assessment.ProcessState;
-import java.util.stream.Stream;
-import java.util.function.Predicate;
-import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.assessment.Assessment.Membership;
+import io.etcdagent.daemon.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.assessment.UniqueWrites.Level;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.Quorum;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.discovery.PeerUrlChange;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.UnlockRequest;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * Selects the next action for an assessment. It only advises, and performs no I/O.
@@ -43,7 +43,8 @@ public final class RepairPlanner {
 
     private record Row(Predicate<RepairPlanner> condition, Function<RepairPlanner, Plan> plan) {}
 
-    private static final Plan AWAIT = Plan.of(RepairAction.WAIT, new NextStep("Wait for the agent. To see its progress", "etcd-agentctl status"));
+    private static final Plan AWAIT =
+            Plan.of(RepairAction.WAIT, new NextStep("Wait for the agent. To see its progress", "etcd-agentctl status"));
 
     private static final List<Row> TABLE = List.of(
             new Row(RepairPlanner::isOperating, planner -> AWAIT),
@@ -54,7 +55,9 @@ public final class RepairPlanner {
             new Row(RepairPlanner::canStart, RepairPlanner::start),
             new Row(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
             new Row(planner -> planner.target.members().isEmpty(), RepairPlanner::findCluster),
-            new Row(planner -> planner.target.quorum() == Quorum.UNKNOWN && planner.hasRemedy(Urgency.MINOR), RepairPlanner::fixHost),
+            new Row(
+                    planner -> planner.target.quorum() == Quorum.UNKNOWN && planner.hasRemedy(Urgency.MINOR),
+                    RepairPlanner::fixHost),
             new Row(planner -> planner.target.quorum() != Quorum.SERVING, RepairPlanner::restoreQuorum),
             // From here on, the target cluster has a quorum.
             new Row(planner -> planner.hasAlarm("CORRUPT"), RepairPlanner::resolveCorruption),
@@ -69,8 +72,6 @@ public final class RepairPlanner {
             new Row(planner -> planner.state.peerUrlChange().isPresent(), RepairPlanner::updatePeerUrl),
             new Row(planner -> planner.hasRemedy(Urgency.MINOR), RepairPlanner::fixHost),
             new Row(planner -> !planner.isServing(), RepairPlanner::readLog));
-
-    
 
     private final Assessment state;
     private final ClusterView target;
@@ -90,7 +91,9 @@ public final class RepairPlanner {
                 .findFirst()
                 .map(row -> row.plan().apply(planner))
                 .orElseGet(() -> Plan.of(RepairAction.NONE));
-        return state.examined() && planner.hasRemedy(Urgency.BEFORE_RETRY) ? planner.fixHost().or(plan.steps()) : plan;
+        return state.examined() && planner.hasRemedy(Urgency.BEFORE_RETRY)
+                ? planner.fixHost().or(plan.steps())
+                : plan;
     }
 
     // This host
@@ -117,7 +120,8 @@ public final class RepairPlanner {
 
     /** A member with writes that a serving cluster lacks could win an election, and erase that cluster's later writes. */
     private boolean canStart() {
-        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP) && !needsReplacement();
+        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
+                && !needsReplacement();
     }
 
     private Plan start() {
@@ -125,7 +129,9 @@ public final class RepairPlanner {
             return AWAIT;
         }
         // The agent operates only on a member that it has seen.
-        return Plan.of(RepairAction.START, state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
+        return Plan.of(
+                RepairAction.START,
+                state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
     }
 
     private NextStep startUnit(String purpose) {
@@ -134,15 +140,20 @@ public final class RepairPlanner {
 
     /** Only a running peer keeps a member without data from bootstrapping a new cluster, and a rebuild stops it. */
     private boolean mayBootstrap() {
-        return state.process() == ProcessState.CRASH_LOOP && state.data() == Data.ABSENT && target.quorum() != Quorum.SERVING;
+        return state.process() == ProcessState.CRASH_LOOP
+                && state.data() == Data.ABSENT
+                && target.quorum() != Quorum.SERVING;
     }
 
     private Plan stopRestartLoop() {
-        return Plan.of(RepairAction.STOP, new NextStep("To stop the restart loop, which could bootstrap an empty cluster", commands.stop()));
+        return Plan.of(
+                RepairAction.STOP,
+                new NextStep("To stop the restart loop, which could bootstrap an empty cluster", commands.stop()));
     }
 
     private Plan readLog() {
-        return Plan.of(RepairAction.FIX_MANUALLY, new NextStep("etcd may still be starting. To read its log", commands.log()));
+        return Plan.of(
+                RepairAction.FIX_MANUALLY, new NextStep("etcd may still be starting. To read its log", commands.log()));
     }
 
     private boolean isCutOffByPeerUrl() {
@@ -151,8 +162,12 @@ public final class RepairPlanner {
 
     private Plan updatePeerUrl() {
         String outage = quorumSize() > otherVoters().size() && isServing() ? " --allow-outage" : "";
-        return Plan.of(RepairAction.UPDATE_PEER_URL, new NextStep(
-                "If the configured peer URL is right, apply it" + (outage.isEmpty() ? "" : " with a short outage"), PeerUrlChange.UPDATE_COMMAND + outage));
+        return Plan.of(
+                RepairAction.UPDATE_PEER_URL,
+                new NextStep(
+                        "If the configured peer URL is right, apply it"
+                                + (outage.isEmpty() ? "" : " with a short outage"),
+                        PeerUrlChange.UPDATE_COMMAND + outage));
     }
 
     // Other clusters
@@ -169,23 +184,30 @@ public final class RepairPlanner {
                         target.observations().stream()
                                 .filter(known -> known.endpoint().equals(Optional.of(other.endpoint())))
                                 .map(MemberObservation::member),
-                        other.members().members().stream().filter(member -> member.clientUrls().contains(other.endpoint()))).findFirst().stream())
+                        other.members().members().stream()
+                                .filter(member -> member.clientUrls().contains(other.endpoint())))
+                        .findFirst()
+                        .stream())
                 .map(Member::hostName)
                 .filter(host -> !hosts(serving).contains(host))
                 .distinct()
                 .toList();
         List<NextStep> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
-            NextStep keep = Steps.join(serving).withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
+            NextStep keep = Steps.join(serving)
+                    .withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
         for (OtherCluster other : target.distinctOtherClusters()) {
-            NextStep keep = Steps.join(other.endpoint()).withPurpose("To keep " + other.describe() + (steps.isEmpty() ? "" : " instead"));
+            NextStep keep = Steps.join(other.endpoint())
+                    .withPurpose("To keep " + other.describe() + (steps.isEmpty() ? "" : " instead"));
             steps.add(serving.isEmpty() ? keep : keep.on(hosts(serving)));
         }
         steps.replaceAll(step -> step.onlyIf(Condition.LOSS_ACCEPTED));
         return new Plan(RepairAction.CHOOSE_CLUSTER, steps)
-                .or(NextStep.manual("If the clusters are unrelated, correct ETCD_INITIAL_CLUSTER and restart etcd-agent").optional());
+                .or(NextStep.manual(
+                                "If the clusters are unrelated, correct ETCD_INITIAL_CLUSTER and restart etcd-agent")
+                        .optional());
     }
 
     private boolean runsRestoredCluster() {
@@ -193,7 +215,8 @@ public final class RepairPlanner {
     }
 
     private Plan acceptRestore() {
-        return Plan.of(RepairAction.ACCEPT_ROLLBACK,
+        return Plan.of(
+                RepairAction.ACCEPT_ROLLBACK,
                 Steps.ACCEPT_ROLLBACK.withPurpose("If the cluster was intentionally restored or recreated"),
                 new NextStep("Otherwise, stop etcd on this host", commands.stop()).optional());
     }
@@ -202,18 +225,25 @@ public final class RepairPlanner {
 
     private Plan findCluster() {
         return Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional())
-                .or(state.host().rebuildSource().isPresent()
-                        ? rebuild("If no member is left")
-                        : startUnit("Only if you intend to create a new cluster").optional());
+                .or(
+                        state.host().rebuildSource().isPresent()
+                                ? rebuild("If no member is left")
+                                : startUnit("Only if you intend to create a new cluster")
+                                        .optional());
     }
 
     private Plan restoreQuorum() {
         if (!target.otherClusters().isEmpty()) {
             OtherCluster other = target.otherClusters().get(0);
-            return Plan.of(RepairAction.JOIN, Steps.join(other.endpoint())
-                    .withPurpose("If " + other.describe() + " has replaced this one").onlyIf(Condition.LOSS_ACCEPTED));
+            return Plan.of(
+                    RepairAction.JOIN,
+                    Steps.join(other.endpoint())
+                            .withPurpose("If " + other.describe() + " has replaced this one")
+                            .onlyIf(Condition.LOSS_ACCEPTED));
         }
-        List<Member> silent = otherVoters().stream().filter(voter -> target.status(voter.id()).isEmpty()).toList();
+        List<Member> silent = otherVoters().stream()
+                .filter(voter -> target.status(voter.id()).isEmpty())
+                .toList();
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
             plan = Plan.of(RepairAction.REBUILD, rebuild("There is no quorum without this member"));
@@ -221,12 +251,19 @@ public final class RepairPlanner {
             plan = readLog();
         } else {
             plan = (silent.isEmpty()
-                            ? Plan.of(RepairAction.FIX_MANUALLY, NextStep.manual("Check the network between the hosts and the firewall rules for the peer port"))
+                            ? Plan.of(
+                                    RepairAction.FIX_MANUALLY,
+                                    NextStep.manual(
+                                            "Check the network between the hosts and the firewall rules for the peer port"))
                             : diagnose("To bring back the other members, which loses no data", silent))
                     .or(rebuild("Only if a majority of the members is permanently lost"));
         }
         return state.data() == Data.OTHER_CLUSTER && state.process() == ProcessState.DOWN
-                ? Plan.of(RepairAction.START, startUnit("If all members were restored from the same snapshot, run on each host").optional()).or(plan.steps())
+                ? Plan.of(
+                                RepairAction.START,
+                                startUnit("If all members were restored from the same snapshot, run on each host")
+                                        .optional())
+                        .or(plan.steps())
                 : plan;
     }
 
@@ -237,17 +274,28 @@ public final class RepairPlanner {
     private NextStep rebuild(String condition) {
         Optional<Member> latest = target.statusByMember().entrySet().stream()
                 .filter(entry -> state.otherMembers().contains(entry.getKey()) || state.data() != Data.ABSENT)
-                .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) -> -entry.getValue().raftIndex())
+                .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) ->
+                                -entry.getValue().raftIndex())
                         .thenComparing(entry -> entry.getKey().id()))
                 .map(Map.Entry::getKey)
                 .filter(state.otherMembers()::contains);
-        NextStep step = latest.map(member -> Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty()).on(member.hostName()))
-                .or(() -> state.host().rebuildSource().map(source -> Steps.rebuild(
-                        condition + ". To rebuild from " + (source.backup().isPresent() ? "a backup" : "this member's data") + " at revision " + source.revision(), source.backup())))
+        NextStep step = latest.map(
+                        member -> Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty())
+                                .on(member.hostName()))
+                .or(() -> state.host()
+                        .rebuildSource()
+                        .map(source -> Steps.rebuild(
+                                condition + ". To rebuild from "
+                                        + (source.backup().isPresent() ? "a backup" : "this member's data")
+                                        + " at revision " + source.revision(),
+                                source.backup())))
                 .orElse(null);
         return step != null
                 ? step.onlyIf(Condition.QUORUM_LOST)
-                : Steps.rebuild("If no member has usable data, copy a backup to this host and run", Optional.of(Path.of("FILE"))).optional();
+                : Steps.rebuild(
+                                "If no member has usable data, copy a backup to this host and run",
+                                Optional.of(Path.of("FILE")))
+                        .optional();
     }
 
     // Alarms and lost writes
@@ -257,19 +305,30 @@ public final class RepairPlanner {
     }
 
     private Plan resolveCorruption() {
-        return Plan.of(RepairAction.FIX_MANUALLY,
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
                 Steps.etcdctl("Compare the members", state, "endpoint hashkv"),
                 new NextStep("If one member differs from the majority, run on its host", commands.stop()).optional(),
-                Steps.etcdctl("When the hashes of all running members match", state, "alarm disarm").optional(),
-                Steps.RECOVER.withPurpose("Do not start the stopped member, but replace it on its host").optional(),
-                Steps.rebuild("If there is no majority, stop all members except the one to keep, and run on its host", Optional.empty()).optional());
+                Steps.etcdctl("When the hashes of all running members match", state, "alarm disarm")
+                        .optional(),
+                Steps.RECOVER
+                        .withPurpose("Do not start the stopped member, but replace it on its host")
+                        .optional(),
+                Steps.rebuild(
+                                "If there is no majority, stop all members except the one to keep, and run on its host",
+                                Optional.empty())
+                        .optional());
     }
 
     /** Clearing the alarm requires every listed member, and the agent cannot take the lock that a removal needs. */
     private Plan freeSpace() {
         if (!isServing() && state.member().isPresent()) {
             return needsReplacement()
-                    ? Plan.of(RepairAction.REMOVE, withConsent(remove("NOSPACE blocks the replacement while this member is listed. To remove it", state.member().get())))
+                    ? Plan.of(
+                            RepairAction.REMOVE,
+                            withConsent(remove(
+                                    "NOSPACE blocks the replacement while this member is listed. To remove it",
+                                    state.member().get())))
                     : readLog();
         }
         if (joiningMember().filter(member -> !target.isServing(member)).isPresent()) {
@@ -295,17 +354,21 @@ public final class RepairPlanner {
         if (state.uniqueWrites().level() == Level.CERTAIN) {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, Steps.ACCEPT_ROLLBACK).or(keepLocalWrites());
         }
-        List<Member> down = otherVoters().stream().filter(voter -> !target.isServing(voter)).toList();
+        List<Member> down =
+                otherVoters().stream().filter(voter -> !target.isServing(voter)).toList();
         return down.isEmpty()
                 ? Plan.of(RepairAction.ACCEPT_ROLLBACK, Steps.ACCEPT_ROLLBACK)
-                : diagnose("To see whether the missing writes still exist", down).or(Steps.ACCEPT_ROLLBACK);
+                : diagnose("To see whether the missing writes still exist", down)
+                        .or(Steps.ACCEPT_ROLLBACK);
     }
 
     private List<NextStep> keepLocalWrites() {
         return List.of(
                 new NextStep("To keep this member's writes instead, and lose the cluster's later ones", commands.stop())
-                        .on(hosts(target.servingVoters())).optional(),
-                Steps.rebuild("Once those members are stopped, run on this host", Optional.empty()).optional());
+                        .on(hosts(target.servingVoters()))
+                        .optional(),
+                Steps.rebuild("Once those members are stopped, run on this host", Optional.empty())
+                        .optional());
     }
 
     // The disruption record
@@ -317,7 +380,8 @@ public final class RepairPlanner {
     /** Host names need not be unique, so they count only for a record whose member is not listed for another host. */
     private Optional<Disruption> otherRecord() {
         return record().filter(record -> state.otherMembers().stream().anyMatch(member -> isFor(record, member))
-                || (state.member().filter(member -> isFor(record, member)).isEmpty() && !record.host().equals(state.host().node().host())));
+                || (state.member().filter(member -> isFor(record, member)).isEmpty()
+                        && !record.host().equals(state.host().node().host())));
     }
 
     private static boolean isFor(Disruption record, Member member) {
@@ -326,9 +390,16 @@ public final class RepairPlanner {
 
     private Plan awaitOtherHost() {
         Disruption record = otherRecord().orElseThrow();
-        Optional<Member> member = state.otherMembers().stream().filter(other -> isFor(record, other)).findFirst();
-        Plan plan = Plan.of(RepairAction.DIAGNOSE, NextStep.diagnose().withPurpose("To see how the maintenance ends").on(record.host()));
-        if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other)).isPresent()) {
+        Optional<Member> member = state.otherMembers().stream()
+                .filter(other -> isFor(record, other))
+                .findFirst();
+        Plan plan = Plan.of(
+                RepairAction.DIAGNOSE,
+                NextStep.diagnose()
+                        .withPurpose("To see how the maintenance ends")
+                        .on(record.host()));
+        if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
+                .isPresent()) {
             return plan;
         }
         return plan.or(UnlockRequest.forceStep(record.operation(), record.host()));
@@ -341,9 +412,13 @@ public final class RepairPlanner {
     private Plan endMaintenance() {
         Disruption record = record().orElseThrow();
         return switch (state.intent()) {
-            case KEEP_STOPPED -> Plan.of(RepairAction.START, record.kind() == OperationKind.REBOOT_LOCK
-                    ? new NextStep("To release the lock without a reboot", "etcd-agentctl reboot-lock release")
-                    : Steps.START.withPurpose("To end the maintenance"));
+            case KEEP_STOPPED ->
+                Plan.of(
+                        RepairAction.START,
+                        record.kind() == OperationKind.REBOOT_LOCK
+                                ? new NextStep(
+                                        "To release the lock without a reboot", "etcd-agentctl reboot-lock release")
+                                : Steps.START.withPurpose("To end the maintenance"));
             case OPERATING, KEEP_RUNNING -> AWAIT;
             case NONE -> AWAIT.or(UnlockRequest.forceStep(record.operation(), record.host()));
         };
@@ -359,14 +434,20 @@ public final class RepairPlanner {
     }
 
     private boolean needsJoin() {
-        return state.cluster().successor().isPresent() || state.data() == Data.OTHER_CLUSTER || state.membership() == Membership.NONE;
+        return state.cluster().successor().isPresent()
+                || state.data() == Data.OTHER_CLUSTER
+                || state.membership() == Membership.NONE;
     }
 
     /** A recovery needs a quorum of the other voters. A join needs all of them. */
     private boolean canReplace() {
         return needsReplacement()
                 && (unhealthyOthers().isEmpty()
-                        || (!needsJoin() && otherVoters().stream().filter(target::isHealthy).count() >= quorumSize()));
+                        || (!needsJoin()
+                                && otherVoters().stream()
+                                                .filter(target::isHealthy)
+                                                .count()
+                                        >= quorumSize()));
     }
 
     private Plan replace() {
@@ -374,51 +455,86 @@ public final class RepairPlanner {
             return stopServingMember();
         }
         if (state.membership() == Membership.AMBIGUOUS) {
-            return Plan.of(RepairAction.FIX_MANUALLY, state.peerUrlChange()
-                    .map(change -> Steps.etcdctl("If the configured peer URL is right, update the member list", state,
-                            "member update " + change.member().id().hex() + " --peer-urls=" + ShellWords.quote(change.joinConfiguredUrls())))
-                    .orElseGet(() -> new NextStep("Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match", "etcd-agentctl members")));
+            return Plan.of(
+                    RepairAction.FIX_MANUALLY,
+                    state.peerUrlChange()
+                            .map(change -> Steps.etcdctl(
+                                    "If the configured peer URL is right, update the member list",
+                                    state,
+                                    "member update " + change.member().id().hex() + " --peer-urls="
+                                            + ShellWords.quote(change.joinConfiguredUrls())))
+                            .orElseGet(() -> new NextStep(
+                                    "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match",
+                                    "etcd-agentctl members")));
         }
-        NextStep join = state.cluster().successor().map(other -> Steps.join(other.endpoint())).orElseGet(() -> Steps.join(target.servingVoters()));
+        NextStep join = state.cluster()
+                .successor()
+                .map(other -> Steps.join(other.endpoint()))
+                .orElseGet(() -> Steps.join(target.servingVoters()));
         if (state.membership() == Membership.NONE) {
             return Plan.of(RepairAction.JOIN, join.optional());
         }
-        Plan plan = needsJoin() ? Plan.of(RepairAction.JOIN, withConsent(join)) : Plan.of(RepairAction.RECOVER, withConsent(Steps.RECOVER));
+        Plan plan = needsJoin()
+                ? Plan.of(RepairAction.JOIN, withConsent(join))
+                : Plan.of(RepairAction.RECOVER, withConsent(Steps.RECOVER));
         if (state.uniqueWrites().level() == Level.CERTAIN) {
             return plan.or(keepLocalWrites());
         }
-        return state.membership() == Membership.REMOVED && !needsJoin() ? plan.or(Steps.LEAVE.withPurpose("If the removal was intended")) : plan;
+        return state.membership() == Membership.REMOVED && !needsJoin()
+                ? plan.or(Steps.LEAVE.withPurpose("If the removal was intended"))
+                : plan;
     }
 
     private NextStep withConsent(NextStep step) {
         if (state.uniqueWrites().level() != Level.NONE) {
-            return step.withPurpose("This host may have writes that the cluster lacks. " + step.purpose()).onlyIf(Condition.LOSS_ACCEPTED);
+            return step.withPurpose("This host may have writes that the cluster lacks. " + step.purpose())
+                    .onlyIf(Condition.LOSS_ACCEPTED);
         }
-        return state.needsNewData() ? step : step.withPurpose("Only if the member does not recover, replace it").onlyIf(Condition.LOSS_ACCEPTED);
+        return state.needsNewData()
+                ? step
+                : step.withPurpose("Only if the member does not recover, replace it")
+                        .onlyIf(Condition.LOSS_ACCEPTED);
     }
 
     /** A running etcd keeps deleted files open, and serves their data until it stops. */
     private Plan stopServingMember() {
         if (otherVoters().isEmpty()) {
-            return Plan.of(RepairAction.STOP, new NextStep("If the files were deleted, the running etcd has the only copy. To save it and stop etcd",
-                    "etcd-agentctl backup now && " + commands.stop()).onlyIf(Condition.LOSS_ACCEPTED));
+            return Plan.of(
+                    RepairAction.STOP,
+                    new NextStep(
+                                    "If the files were deleted, the running etcd has the only copy. To save it and stop etcd",
+                                    "etcd-agentctl backup now && " + commands.stop())
+                            .onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (state.intent() == Intent.NONE && otherVoters().size() < quorumSize()) {
             // Unlike a stop, a removal also reduces the size of the quorum.
-            return Plan.of(RepairAction.REMOVE, new NextStep("To replace the member without losing the quorum",
-                    Steps.LEAVE.command() + " && " + Steps.join(otherVoters()).command()));
+            return Plan.of(
+                    RepairAction.REMOVE,
+                    new NextStep(
+                            "To replace the member without losing the quorum",
+                            Steps.LEAVE.command() + " && "
+                                    + Steps.join(otherVoters()).command()));
         }
         // The agent's own stop is refused during a maintenance, and while any other voter is unhealthy.
-        String stop = state.intent() == Intent.NONE && unhealthyOthers().isEmpty() ? "etcd-agentctl stop" : commands.stop();
-        Plan plan = Plan.of(RepairAction.STOP, new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command()));
-        return state.data() == Data.ROLLED_BACK ? plan.or(Steps.ACCEPT_ROLLBACK.withPurpose("If the restore was intended")) : plan;
+        String stop =
+                state.intent() == Intent.NONE && unhealthyOthers().isEmpty() ? "etcd-agentctl stop" : commands.stop();
+        Plan plan = Plan.of(
+                RepairAction.STOP, new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command()));
+        return state.data() == Data.ROLLED_BACK
+                ? plan.or(Steps.ACCEPT_ROLLBACK.withPurpose("If the restore was intended"))
+                : plan;
     }
 
     // Other members
 
     /** etcd allows one learner at a time, and an unstarted voter raises the quorum without being able to vote. */
     private Optional<Member> joiningMember() {
-        return Stream.concat(state.otherMembers().stream(), state.member().filter(local -> isServing() && record().isEmpty() && !needsReplacement()).stream())
+        return Stream.concat(
+                        state.otherMembers().stream(),
+                        state
+                                .member()
+                                .filter(local -> isServing() && record().isEmpty() && !needsReplacement())
+                                .stream())
                 .filter(member -> member.learner() || !member.isStarted())
                 .findFirst();
     }
@@ -426,8 +542,12 @@ public final class RepairPlanner {
     private Plan resolveJoiningMember() {
         Member member = joiningMember().orElseThrow();
         if (target.isServing(member)) {
-            return Plan.of(RepairAction.FIX_MANUALLY,
-                    Steps.etcdctl("To promote " + member.label(), state, "member promote " + member.id().hex()),
+            return Plan.of(
+                    RepairAction.FIX_MANUALLY,
+                    Steps.etcdctl(
+                            "To promote " + member.label(),
+                            state,
+                            "member promote " + member.id().hex()),
                     Steps.LEAVE.withPurpose("To remove it instead").on(member.hostName()));
         }
         return diagnose("To finish the join of " + member.label(), List.of(member))
@@ -435,14 +555,17 @@ public final class RepairPlanner {
     }
 
     private List<Member> unhealthyOthers() {
-        return state.otherMembers().stream().filter(member -> !target.isHealthy(member)).toList();
+        return state.otherMembers().stream()
+                .filter(member -> !target.isHealthy(member))
+                .toList();
     }
 
     /** A removal is offered only after a long absence, or while NOSPACE blocks all writes. */
     private Plan repairOthers() {
         Plan plan = diagnose("To find the cause", unhealthyOthers());
         Member lost = unhealthyOthers().stream()
-                .filter(member -> isAbsent(member) || (hasAlarm("NOSPACE") && target.liveness(member) != Liveness.ALIVE))
+                .filter(member ->
+                        isAbsent(member) || (hasAlarm("NOSPACE") && target.liveness(member) != Liveness.ALIVE))
                 .findFirst()
                 .orElse(null);
         if (lost == null) {
@@ -451,11 +574,14 @@ public final class RepairPlanner {
         if (target.alarms().isEmpty() && unhealthyOthers().size() == 1 && isServing()) {
             // If the host is up, it may have been reinstalled, so that its own agent does not know this cluster.
             NextStep replace = Steps.replace(target, lost);
-            plan = plan.or(target.liveness(lost) == Liveness.DEAD
-                    ? replace.withPurpose("If that host was reinstalled").on(lost.hostName())
-                    : replace.on(NextStep.Scope.NEW_HOST));
+            plan = plan.or(
+                    target.liveness(lost) == Liveness.DEAD
+                            ? replace.withPurpose("If that host was reinstalled")
+                                    .on(lost.hostName())
+                            : replace.on(NextStep.Scope.NEW_HOST));
         }
-        return plan.or(remove("To remove " + lost.label() + " if its host is permanently lost", lost).onlyIf(Condition.HOST_LOST));
+        return plan.or(remove("To remove " + lost.label() + " if its host is permanently lost", lost)
+                .onlyIf(Condition.HOST_LOST));
     }
 
     private boolean isAbsent(Member member) {
@@ -481,7 +607,8 @@ public final class RepairPlanner {
     }
 
     private static Plan diagnose(String purpose, List<Member> members) {
-        return Plan.of(RepairAction.DIAGNOSE, NextStep.diagnose().withPurpose(purpose).on(hosts(members)));
+        return Plan.of(
+                RepairAction.DIAGNOSE, NextStep.diagnose().withPurpose(purpose).on(hosts(members)));
     }
 
     private static List<String> hosts(List<Member> members) {

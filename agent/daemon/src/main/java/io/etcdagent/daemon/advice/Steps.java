@@ -1,19 +1,19 @@
 package io.etcdagent.daemon.advice;
 
-import java.util.List;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.Assessment;
-import java.util.regex.Pattern;
-import java.nio.file.Path;
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.EtcdctlCommand;
-import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.daemon.etcd.Member;
-import java.util.Optional;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.UrlHost;
-import java.net.URI;
-import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
 
 /**
  * Spells the commands that repair a member or a cluster. None of them contains the consent to a loss, which the
@@ -23,17 +23,17 @@ import io.etcdagent.protocol.NextStep.Condition;
 public final class Steps {
 
     public static final NextStep START = new NextStep("To start the member", "etcd-agentctl start");
-    public static final NextStep RECOVER = new NextStep("To replace the member (no data is deleted)", "etcd-agentctl recover");
+    public static final NextStep RECOVER =
+            new NextStep("To replace the member (no data is deleted)", "etcd-agentctl recover");
     public static final NextStep LEAVE = new NextStep("To retire this host", "etcd-agentctl leave").optional();
     public static final NextStep CLEAR_ALARM = new NextStep("To clear the alarm", "etcd-agentctl alarms clear");
-    public static final NextStep ACCEPT_ROLLBACK = new NextStep("To continue with the restored data", "etcd-agentctl accept-rollback")
+    public static final NextStep ACCEPT_ROLLBACK = new NextStep(
+                    "To continue with the restored data", "etcd-agentctl accept-rollback")
             .onlyIf(Condition.LOSS_ACCEPTED);
 
     /** Matches loopback and wildcard addresses, which other hosts cannot use. */
     private static final Pattern LOOPBACK_OR_WILDCARD =
             Pattern.compile("localhost|127\\.0\\.0\\.1|0\\.0\\.0\\.0|\\[::1?]");
-
-    
 
     private Steps() {}
 
@@ -41,11 +41,13 @@ public final class Steps {
     public static NextStep join(List<Member> voters) {
         String endpoint = voters.stream()
                 .flatMap(voter -> voter.clientUrls().stream())
-                .filter(url -> UrlHost.port(url) >= 0 && !LOOPBACK_OR_WILDCARD.matcher(UrlHost.of(url)).matches())
+                .filter(url -> UrlHost.port(url) >= 0
+                        && !LOOPBACK_OR_WILDCARD.matcher(UrlHost.of(url)).matches())
                 .findFirst()
                 .map(url -> ShellWords.quote(url.toString()))
                 .orElse("ENDPOINT");
-        return new NextStep("To join " + (voters.isEmpty() ? "a" : "the") + " cluster", "etcd-agentctl join " + endpoint);
+        return new NextStep(
+                "To join " + (voters.isEmpty() ? "a" : "the") + " cluster", "etcd-agentctl join " + endpoint);
     }
 
     /** Returns the step that joins a host through an endpoint at which this agent has reached the cluster. */
@@ -55,8 +57,10 @@ public final class Steps {
 
     /** Returns the step that joins a host in place of a member whose host is lost. */
     public static NextStep replace(ClusterView cluster, Member member) {
-        return new NextStep("To replace " + NextStep.sanitizeName(member.hostName()) + " if its host is permanently lost",
-                        join(cluster.servingVoters()).command() + " --replace " + member.id().hex())
+        return new NextStep(
+                        "To replace " + NextStep.sanitizeName(member.hostName()) + " if its host is permanently lost",
+                        join(cluster.servingVoters()).command() + " --replace "
+                                + member.id().hex())
                 .onlyIf(Condition.HOST_LOST);
     }
 
@@ -67,12 +71,16 @@ public final class Steps {
 
     /** Returns the step that rebuilds the cluster from a backup, or else from the member's own data. */
     public static NextStep rebuild(String purpose, Optional<Path> backup) {
-        return new NextStep(purpose, "etcd-agentctl rebuild" + backup.map(file -> " --backup " + ShellWords.quote(file)).orElse(""));
+        return new NextStep(
+                purpose,
+                "etcd-agentctl rebuild"
+                        + backup.map(file -> " --backup " + ShellWords.quote(file))
+                                .orElse(""));
     }
 
     /** Returns an etcdctl command with the endpoints and TLS files that it needs on the assessed host. */
     static NextStep etcdctl(String purpose, Assessment state, String arguments) {
-        return new NextStep(purpose, EtcdctlCommand.of(state.target(), state.host().config()) + " " + arguments);
+        return new NextStep(
+                purpose, EtcdctlCommand.of(state.target(), state.host().config()) + " " + arguments);
     }
-
 }

@@ -59,7 +59,8 @@ public record AgentApi(
     /** Accepts an intentional restore of the cluster. */
     @FunctionalInterface
     public interface RollbackAcceptor {
-        AcceptedRollback accept(String requestedBy, String reason, @Nullable List<String> acceptLoss) throws RequestRefusedException;
+        AcceptedRollback accept(String requestedBy, String reason, @Nullable List<String> acceptLoss)
+                throws RequestRefusedException;
     }
 
     /** Decides whether a pending systemd job may stop etcd. */

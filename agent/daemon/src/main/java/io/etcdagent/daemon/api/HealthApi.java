@@ -144,7 +144,7 @@ public final class HealthApi implements AgentApi.Health {
                 : null;
 
         Optional<CheckView> otherCluster = clusters.check();
-        
+
         return new HealthReport(
                 report.cluster(),
                 report.members(),
@@ -159,13 +159,17 @@ public final class HealthApi implements AgentApi.Health {
     /** The agent's own problems and the rollout get a step only if etcd needs none. */
     private List<NextStep> nextSteps(HealthReport report, List<Notice> problems, @Nullable RolloutView rollout) {
         if (report.node().stale()) {
-            return List.of(new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"), new NextStep("To restart the agent", "systemctl restart etcd-agent"));
+            return List.of(
+                    new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"),
+                    new NextStep("To restart the agent", "systemctl restart etcd-agent"));
         }
         List<NextStep> steps = report.verdict() == Verdict.HEALTHY ? List.of() : operations.nextSteps();
         if (steps.isEmpty()) {
             steps = problems.stream().flatMap(notice -> notice.next().stream()).toList();
         }
-        return steps.isEmpty() && rollout != null ? List.of(new NextStep("To see the rollout", "etcd-agentctl rollout")) : steps;
+        return steps.isEmpty() && rollout != null
+                ? List.of(new NextStep("To see the rollout", "etcd-agentctl rollout"))
+                : steps;
     }
 
     @Override

@@ -98,7 +98,7 @@ public final class OperationsApi implements AgentApi.Operations {
         if (!failedGates.isEmpty()) {
             refusalListener.accept(failedGates);
             Notice notice = OperationResult.refused(request.kind(), failedGates).notice();
-            
+
             throw toApiException(new RequestRefusedException(notice, operations.withPlan(failedGates)));
         }
     }

@@ -1,16 +1,17 @@
 package io.etcdagent.daemon.assessment;
 
-import io.etcdagent.daemon.etcd.Member;
-import java.util.Optional;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.daemon.cluster.NodeIdentity;
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.discovery.PeerUrlChange;
-import java.util.List;
-import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.NodeIdentity;
+import io.etcdagent.daemon.cluster.Quorum;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.PeerUrlChange;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+import java.util.Optional;
+
 /**
  * The state of this host and its cluster. A value may be unknown, but never contradicts the evidence.
  *

@@ -65,18 +65,16 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         List<Member> matches =
                 memberList.members().stream().filter(this::sharesPeerUrl).toList();
         if (matches.size() > 1) {
-            return new Membership.Ambiguous(
-                    "The local peer URLs " + joinUrls() + " belong to several members: " + Member.labels(matches)
-                            + ".");
+            return new Membership.Ambiguous("The local peer URLs " + joinUrls() + " belong to several members: "
+                    + Member.labels(matches) + ".");
         }
         if (matches.isEmpty()) {
             return findByNameOrId(memberList);
         }
         Member entry = matches.get(0);
         if (entry.isStarted() && !entry.name().equals(name)) {
-            return new Membership.Ambiguous(
-                    "The local peer URL belongs to " + entry.label() + ", but etcd is configured with the name " + name
-                            + ".");
+            return new Membership.Ambiguous("The local peer URL belongs to " + entry.label()
+                    + ", but etcd is configured with the name " + name + ".");
         }
         return new Membership.Listed(entry);
     }
@@ -84,17 +82,15 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     private Membership findByNameOrId(MemberList memberList) {
         for (Member entry : memberList.members()) {
             if (entry.name().equals(name) || entry.id().equals(lastKnownId.orElse(null))) {
-                return new Membership.Ambiguous(
-                        entry.label() + " is listed with the peer URLs " + entry.peerUrls()
-                                + ", but etcd is configured to advertise " + joinUrls() + ".");
+                return new Membership.Ambiguous(entry.label() + " is listed with the peer URLs " + entry.peerUrls()
+                        + ", but etcd is configured to advertise " + joinUrls() + ".");
             }
         }
         if (lastKnownId.isPresent()) {
             return new Membership.Removed(lastKnownId.get());
         }
-        return new Membership.Ambiguous(
-                "No member has the local peer URL " + joinUrls()
-                        + ", and this agent has no record of a previous member.");
+        return new Membership.Ambiguous("No member has the local peer URL " + joinUrls()
+                + ", and this agent has no record of a previous member.");
     }
 
     /**

@@ -1,21 +1,21 @@
 package io.etcdagent.daemon.assessment;
 
-import java.nio.file.NoSuchFileException;
-import io.etcdagent.datadir.wal.WalWrites;
-import io.etcdagent.datadir.MemberFiles;
-import java.util.OptionalLong;
-import java.util.Set;
-import io.etcdagent.datadir.backend.MvccStore;
-import java.nio.file.Path;
-import io.etcdagent.datadir.StoredMember;
-import java.nio.charset.StandardCharsets;
-import java.util.Optional;
-import java.util.List;
-import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.StoredMember;
+import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.WalWrites;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
 import java.util.stream.Collectors;
-import io.etcdagent.daemon.coordination.Keys;
 
 /**
  * What the local data contains, as far as its files are readable.
@@ -43,38 +43,57 @@ public record DataContents(LocalData owner, Optional<Database> database, Optiona
     static DataContents read(Path dataDirectory, Path walDirectory, Keys keys) {
         LocalData owner = LocalData.read(walDirectory);
         Optional<WalWrites> log = readLog(walDirectory);
-boolean noWrites = owner.isAbsent() || log.filter(wal -> wal.count(0, wal.lastIndex()) == 0).isPresent();
-// etcd replaces a lost database file with an empty one, which says nothing about the writes in the log.
-Optional<Database> database = readDatabase(MemberFiles.databaseFile(dataDirectory), owner, keys).filter(file -> noWrites || !file.members().isEmpty());
-return new DataContents(owner, database, log);
-}
+        boolean noWrites = owner.isAbsent()
+                || log.filter(wal -> wal.count(0, wal.lastIndex()) == 0).isPresent();
+        // etcd replaces a lost database file with an empty one, which says nothing about the writes in the log.
+        Optional<Database> database = readDatabase(MemberFiles.databaseFile(dataDirectory), owner, keys)
+                .filter(file -> noWrites || !file.members().isEmpty());
+        return new DataContents(owner, database, log);
+    }
 
     public boolean isStandalone() {
         return !owner.isAbsent() && database.filter(Database::standalone).isPresent();
     }
 
     long commitIndex() {
-        return Math.max(database.map(Database::index).orElse(0L), log.map(WalWrites::commitIndex).orElse(0L));
+        return Math.max(
+                database.map(Database::index).orElse(0L),
+                log.map(WalWrites::commitIndex).orElse(0L));
     }
 
-private static Optional<WalWrites> readLog(Path directory) {
-try { return Optional.of(WalWrites.read(directory, LockTable.system(), MAX_SEGMENTS)); } catch (IOException e) { return Optional.empty(); }
-}
+    private static Optional<WalWrites> readLog(Path directory) {
+        try {
+            return Optional.of(WalWrites.read(directory, LockTable.system(), MAX_SEGMENTS));
+        } catch (IOException e) {
+            return Optional.empty();
+        }
+    }
 
-private static Optional<Database> readDatabase(Path file, LocalData owner, Keys keys) {
-try { return Optional.of(MvccStore.read(file, store -> describe(store, owner, keys)).value());
-} catch (NoSuchFileException e) { return Optional.of(new Database(0, 0, Set.of(), true, true));
-} catch (IOException | CorruptionException | IllegalArgumentException e) { return Optional.empty(); }
-}
+    private static Optional<Database> readDatabase(Path file, LocalData owner, Keys keys) {
+        try {
+            return Optional.of(
+                    MvccStore.read(file, store -> describe(store, owner, keys)).value());
+        } catch (NoSuchFileException e) {
+            return Optional.of(new Database(0, 0, Set.of(), true, true));
+        } catch (IOException | CorruptionException | IllegalArgumentException e) {
+            return Optional.empty();
+        }
+    }
 
-    private static Database describe(MvccStore store, LocalData owner, Keys keys) throws IOException, CorruptionException {
+    private static Database describe(MvccStore store, LocalData owner, Keys keys)
+            throws IOException, CorruptionException {
         MvccStore.Info info = store.info();
         long index = info.consistentIndex().orElse(0);
-        Set<MemberId> members = store.members().members().stream().map(member -> MemberId.parse(member.id())).collect(Collectors.toSet());
+        Set<MemberId> members = store.members().members().stream()
+                .map(member -> MemberId.parse(member.id()))
+                .collect(Collectors.toSet());
         boolean standalone = (index == 0 && owner.isAbsent()) || !hasPeers(store, owner);
-        boolean unused = standalone && info.usedBytes() <= MAX_LISTED_BYTES && info.users() + info.roles() == 0
+        boolean unused = standalone
+                && info.usedBytes() <= MAX_LISTED_BYTES
+                && info.users() + info.roles() == 0
                 && store.keys(OptionalLong.empty(), new byte[0]).keys().stream()
-                        .allMatch(key -> new String(key.name(), StandardCharsets.UTF_8).startsWith(keys.prefix() + "/"));
+                        .allMatch(
+                                key -> new String(key.name(), StandardCharsets.UTF_8).startsWith(keys.prefix() + "/"));
         return new Database(info.revision(), index, members, standalone, unused);
     }
 
@@ -97,5 +116,4 @@ try { return Optional.of(MvccStore.read(file, store -> describe(store, owner, ke
                 && peers.stream()
                         .anyMatch(peer -> !storesAttributes || !peer.name().isEmpty());
     }
-
 }

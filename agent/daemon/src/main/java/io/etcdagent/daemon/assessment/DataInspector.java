@@ -1,40 +1,48 @@
 package io.etcdagent.daemon.assessment;
 
-import java.util.Collections;
-import java.time.Duration;
-import org.slf4j.LoggerFactory;
-import io.etcdagent.daemon.cluster.Quorum;
-import java.util.function.Function;
-import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.cluster.ClusterView;
-import java.net.URI;
-import io.etcdagent.daemon.etcd.EtcdException;
-import org.slf4j.Logger;
-import java.util.function.Supplier;
-import java.util.Optional;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import java.util.List;
-import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.Quorum;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.MemberList;
+import java.net.URI;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Collects the facts for {@link UniqueWrites}. Thread-safe.
  *
  * @param config returns etcd's settings, if they are available
  */
-public record DataInspector(Supplier<Optional<LocalMember>> config, EtcdConnections connections, Keys keys, Function<ClusterId, HighWaterMark> highWaterMark) {
+public record DataInspector(
+        Supplier<Optional<LocalMember>> config,
+        EtcdConnections connections,
+        Keys keys,
+        Function<ClusterId, HighWaterMark> highWaterMark) {
 
     private static final Logger log = LoggerFactory.getLogger(DataInspector.class);
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
     public DataContents read() {
-        return config.get().map(LocalMember::settings)
-                .map(settings -> DataContents.read(settings.dataDirectory().value(), settings.walDirectory().value(), keys))
+        return config.get()
+                .map(LocalMember::settings)
+                .map(settings -> DataContents.read(
+                        settings.dataDirectory().value(),
+                        settings.walDirectory().value(),
+                        keys))
                 .orElse(new DataContents(LocalData.UNKNOWN, Optional.empty(), Optional.empty()));
     }
 
@@ -48,9 +56,12 @@ public record DataInspector(Supplier<Optional<LocalMember>> config, EtcdConnecti
         }
         MemberList list = target.members().orElseThrow();
         List<URI> peerUrls = config.get().map(LocalMember::peerUrls).orElse(List.of());
-        boolean listsHost = list.members().stream().anyMatch(member -> member.isStarted() && !Collections.disjoint(member.peerUrls(), peerUrls));
+        boolean listsHost = list.members().stream()
+                .anyMatch(member -> member.isStarted() && !Collections.disjoint(member.peerUrls(), peerUrls));
         // If the agent's own cluster is behind the mark, the rollback detector reports that.
-        long reachedIndex = host.cluster().members().equals(target.members()) ? 0 : highWaterMark.apply(list.clusterId()).index();
+        long reachedIndex = host.cluster().members().equals(target.members())
+                ? 0
+                : highWaterMark.apply(list.clusterId()).index();
         DataContents data = read();
         Optional<RebuildRecord> rebuild = data.owner().isForeignTo(target) ? readRecord(target) : Optional.empty();
         return UniqueWrites.of(data, host, new UniqueWrites.Target(target, listsHost, rebuild, reachedIndex));
@@ -58,9 +69,12 @@ public record DataInspector(Supplier<Optional<LocalMember>> config, EtcdConnecti
 
     private Optional<RebuildRecord> readRecord(ClusterView target) {
         String clusterId = target.members().orElseThrow().clusterId().hex();
-        Optional<URI> endpoint = target.observation(target.servingVoters().get(0).id()).flatMap(MemberObservation::endpoint);
+        Optional<URI> endpoint =
+                target.observation(target.servingVoters().get(0).id()).flatMap(MemberObservation::endpoint);
         try {
-            return connections.get(endpoint.orElseThrow()).get(keys.rebuild(), CALL_TIMEOUT)
+            return connections
+                    .get(endpoint.orElseThrow())
+                    .get(keys.rebuild(), CALL_TIMEOUT)
                     .flatMap(RebuildRecord.FORMAT::tryRead)
                     .filter(record -> record.clusterId().equals(clusterId));
         } catch (EtcdException e) {

@@ -1,17 +1,17 @@
 package io.etcdagent.daemon.assessment;
 
-import java.util.Optional;
-import java.nio.file.NoSuchFileException;
-import io.etcdagent.datadir.wal.LockTable;
-import io.etcdagent.datadir.wal.WalReader;
-import io.etcdagent.daemon.etcd.ClusterId;
-import java.nio.file.Path;
-import io.etcdagent.datadir.wal.WalRecord;
-import io.etcdagent.daemon.etcd.MemberId;
-import java.nio.file.NotDirectoryException;
-import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
+import io.etcdagent.datadir.wal.WalReader;
+import io.etcdagent.datadir.wal.WalRecord;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.NotDirectoryException;
+import java.nio.file.Path;
+import java.util.Optional;
 
 /**
  * Whether a WAL directory has a member's data, and whose it is. Only the WAL counts: without a log, etcd bootstraps a
@@ -44,11 +44,14 @@ public record LocalData(State state, Optional<ClusterId> cluster, Optional<Membe
                 if (record.get() instanceof WalRecord.Metadata metadata) {
                     cluster = Optional.of(new ClusterId(metadata.clusterId()));
                     member = Optional.of(new MemberId(metadata.memberId()));
-                } else if (record.get() instanceof WalRecord.Entry || (record.get() instanceof WalRecord.Snapshot snapshot && snapshot.index() != 0)) {
+                } else if (record.get() instanceof WalRecord.Entry
+                        || (record.get() instanceof WalRecord.Snapshot snapshot && snapshot.index() != 0)) {
                     return new LocalData(State.PRESENT, cluster, member);
                 }
             }
-            boolean corrupt = reader.corruption().filter(found -> found.etcdAction() == EtcdAction.REFUSE).isPresent();
+            boolean corrupt = reader.corruption()
+                    .filter(found -> found.etcdAction() == EtcdAction.REFUSE)
+                    .isPresent();
             return new LocalData(corrupt ? State.PRESENT : State.ABSENT, cluster, member);
         } catch (NoSuchFileException | NotDirectoryException e) {
             // A segment that is listed but cannot be opened is a broken link, or has just been purged.
@@ -72,7 +75,9 @@ public record LocalData(State state, Optional<ClusterId> cluster, Optional<Membe
 
     /** Returns whether the data is known to belong to a cluster with another ID. */
     public boolean isForeignTo(ClusterView view) {
-        return cluster.flatMap(id -> view.members().filter(list -> !list.clusterId().equals(id))).isPresent();
+        return cluster.flatMap(
+                        id -> view.members().filter(list -> !list.clusterId().equals(id)))
+                .isPresent();
     }
 
     /** Returns the entry of the data's owner, if that cluster lists it. */

@@ -1,7 +1,8 @@
 package io.etcdagent.daemon.assessment;
 
-import java.util.Optional;
 import java.nio.file.Path;
+import java.util.Optional;
+
 /**
  * Data on this host from which a cluster can be rebuilt.
  *

@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.assessment;
 
-import io.etcdagent.datadir.wal.WalWrites;
-import java.util.Optional;
-import java.util.List;
-import java.util.function.Predicate;
-import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.assessment.DataContents.Database;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.datadir.wal.WalWrites;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Predicate;
 
 /** Whether the local data has acknowledged writes that a cluster lacks. Performs no I/O. */
 public record UniqueWrites(Level level, String evidence) {
@@ -20,7 +20,8 @@ public record UniqueWrites(Level level, String evidence) {
         CERTAIN
     }
 
-    public static final UniqueWrites NONE = new UniqueWrites(Level.NONE, "This host has no writes that the cluster lacks.");
+    public static final UniqueWrites NONE =
+            new UniqueWrites(Level.NONE, "This host has no writes that the cluster lacks.");
 
     /**
      * The serving cluster with which the data is compared.
@@ -43,18 +44,24 @@ public record UniqueWrites(Level level, String evidence) {
         if (data.owner().isUnreadable()) {
             return possible("its WAL is unreadable");
         }
-        if (data.owner().isAbsent() && (own.clusterMismatch().isPresent() || own.localId().flatMap(own::status).isPresent())) {
+        if (data.owner().isAbsent()
+                && (own.clusterMismatch().isPresent()
+                        || own.localId().flatMap(own::status).isPresent())) {
             return possible("etcd is running without its files");
         }
         boolean unused = data.database().filter(Database::unused).isPresent();
         UniqueWrites result = NONE;
         if (!unused) {
             boolean stopped = host.unit().filter(unit -> unit.mainPid() == 0).isPresent();
-            result = data.owner().isForeignTo(target.view()) ? compareWithSource(data, target) : compareLogs(data, stopped, target);
+            result = data.owner().isForeignTo(target.view())
+                    ? compareWithSource(data, target)
+                    : compareLogs(data, stopped, target);
         }
         // Hosts that have started with etcd's defaults share a cluster ID, but no history.
         boolean unrelated = unused && data.isStandalone();
-        return result.level == Level.NONE && !unrelated && target.reachedIndex() > target.view().maxCommitIndex()
+        return result.level == Level.NONE
+                        && !unrelated
+                        && target.reachedIndex() > target.view().maxCommitIndex()
                 ? possible("its own cluster had reached index " + target.reachedIndex())
                 : result;
     }
@@ -68,10 +75,13 @@ public record UniqueWrites(Level level, String evidence) {
         }
         long revision = data.database().map(Database::revision).orElse(0L);
         if (revision > source.revision()) {
-            return certain("its data (revision " + revision + ") is newer than the source of the rebuild (revision " + source.revision() + ")");
+            return certain("its data (revision " + revision + ") is newer than the source of the rebuild (revision "
+                    + source.revision() + ")");
         }
         // The commit index is not synced, so entries beyond it may have been acknowledged too.
-        return data.log().filter(log -> log.count(source.index(), log.lastIndex()) == 0).isPresent()
+        return data.log()
+                        .filter(log -> log.count(source.index(), log.lastIndex()) == 0)
+                        .isPresent()
                 ? NONE
                 : possible("its log may be newer than the source of the rebuild");
     }
@@ -79,7 +89,8 @@ public record UniqueWrites(Level level, String evidence) {
     private static UniqueWrites compareLogs(DataContents data, boolean stopped, Target target) {
         ClusterView cluster = target.view();
         if (data.commitIndex() > cluster.maxCommitIndex()) {
-            String reason = "it has committed index " + data.commitIndex() + ", and the cluster only " + cluster.maxCommitIndex();
+            String reason = "it has committed index " + data.commitIndex() + ", and the cluster only "
+                    + cluster.maxCommitIndex();
             // A follower may lag, and a running member may have advanced since the cluster was observed.
             return stopped && cluster.leaderCommitIndex().isPresent() ? certain(reason) : possible(reason);
         }
@@ -89,7 +100,8 @@ public record UniqueWrites(Level level, String evidence) {
             return possible("its log has entries of a later term");
         }
         List<Member> members = cluster.members().orElseThrow().members();
-        Predicate<MemberId> isStored = id -> data.database().map(file -> file.members().contains(id)).orElse(true);
+        Predicate<MemberId> isStored =
+                id -> data.database().map(file -> file.members().contains(id)).orElse(true);
         Optional<MemberId> owner = data.owner().member();
         boolean listed = owner.map(id -> cluster.find(id).isPresent()).orElse(target.listsHost());
         if (!listed && owner.filter(isStored.negate()).isPresent()) {
@@ -102,7 +114,10 @@ public record UniqueWrites(Level level, String evidence) {
             return possible("they have fewer than two members in common, as after --force-new-cluster");
         }
         // The other disks may have been rolled back unnoticed, but that always causes an election.
-        boolean unchanged = lastTerm == term && members.stream().filter(Member::isStarted).map(Member::id).allMatch(isStored);
-        return listed || unchanged ? NONE : possible("its member was down when it was removed, and the others may have lost data since");
+        boolean unchanged = lastTerm == term
+                && members.stream().filter(Member::isStarted).map(Member::id).allMatch(isStored);
+        return listed || unchanged
+                ? NONE
+                : possible("its member was down when it was removed, and the others may have lost data since");
     }
 }

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.backup;
 
-import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.backup.BackupFiles.Backup;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -572,7 +572,9 @@ public final class Backups implements AutoCloseable {
                 .map(highest -> "The cluster may have lost data: the new backup has revision " + backup.revision()
                         + ", but " + highest.file() + " has revision " + highest.revision()
                         + ". Backups with a higher revision are kept (" + higherRevisions.size()
-                        + "). " + Steps.rebuild("To preview a restore", Optional.of(Path.of(highest.name()))).text() + " --dry-run");
+                        + "). "
+                        + Steps.rebuild("To preview a restore", Optional.of(Path.of(highest.name())))
+                                .text() + " --dry-run");
     }
 
     /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */

@@ -241,26 +241,35 @@ public final class ClusterProbe {
     }
 
     /** Probes any confirmed member list at its advertised URLs, without switching to it. No member counts as local. */
-public ClusterView preview(MemberList list) {
-Deadline deadline = time.after(PROBE_TIMEOUT);
-Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-List<MemberObservation> observations = new ArrayList<>();
-try {
-queryAll(Optional.of(list.clusterId()), list.members().stream().map(ProbeTarget::of), responses, deadline);
-// A member that was forked off still responds with the expected IDs.
-responses.replaceAll((target, response) -> response.confirmedList().orElse(list).equals(list) ? response : target.noResponse(Optional.of("it serves a different member list")));
-for (Member member : list.members()) {
-observations.add(ProbeTarget.of(member).findResponse(responses).toObservation(member));
-}
-probePorts(observations, ProbeTarget::of, responses, deadline);
-} catch (InterruptedException e) {
-Thread.currentThread().interrupt();
-}
-AlarmsResult alarms = readAlarms(observations, true, deadline);
-return ClusterView.builder().members(Optional.of(list)).observations(List.copyOf(observations)).alarms(alarms.active()).alarmsFailure(alarms.failure()).observedAtNanos(time.nanos()).build();
-}
+    public ClusterView preview(MemberList list) {
+        Deadline deadline = time.after(PROBE_TIMEOUT);
+        Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
+        List<MemberObservation> observations = new ArrayList<>();
+        try {
+            queryAll(Optional.of(list.clusterId()), list.members().stream().map(ProbeTarget::of), responses, deadline);
+            // A member that was forked off still responds with the expected IDs.
+            responses.replaceAll(
+                    (target, response) -> response.confirmedList().orElse(list).equals(list)
+                            ? response
+                            : target.noResponse(Optional.of("it serves a different member list")));
+            for (Member member : list.members()) {
+                observations.add(ProbeTarget.of(member).findResponse(responses).toObservation(member));
+            }
+            probePorts(observations, ProbeTarget::of, responses, deadline);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        AlarmsResult alarms = readAlarms(observations, true, deadline);
+        return ClusterView.builder()
+                .members(Optional.of(list))
+                .observations(List.copyOf(observations))
+                .alarms(alarms.active())
+                .alarmsFailure(alarms.failure())
+                .observedAtNanos(time.nanos())
+                .build();
+    }
 
-/** Returns the previous view with new statuses, or empty if a status is missing or has changed. */
+    /** Returns the previous view with new statuses, or empty if a status is missing or has changed. */
     private Optional<ClusterView> refreshStatuses(ClusterView previous) throws InterruptedException {
         List<Callable<MemberStatus>> calls = previous.observations().stream()
                 .<Callable<MemberStatus>>map(observation -> () ->
@@ -297,7 +306,11 @@ return ClusterView.builder().members(Optional.of(list)).observations(List.copyOf
         Deadline deadline = time.after(PROBE_TIMEOUT);
         ProbeTarget localTarget = localTarget();
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(cache.clusterId(), Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())), responses, deadline);
+        queryAll(
+                cache.clusterId(),
+                Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())),
+                responses,
+                deadline);
         Optional<ClusterMismatch> mismatch =
                 localTarget.findResponse(responses).status().flatMap(this::detectMismatch);
         if (mismatch.isPresent()) {
@@ -390,7 +403,11 @@ return ClusterView.builder().members(Optional.of(list)).observations(List.copyOf
      * Updates the liveness of unresponsive members by probing their ports in parallel. An etcd that starts without a
      * quorum listens on its ports but does not serve clients.
      */
-    private void probePorts(List<MemberObservation> observations, Function<Member, ProbeTarget> targets, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
+    private void probePorts(
+            List<MemberObservation> observations,
+            Function<Member, ProbeTarget> targets,
+            Map<ProbeTarget, ProbeResponse> responses,
+            Deadline deadline)
             throws InterruptedException {
         List<MemberObservation> unreachable = observations.stream()
                 .filter(observation -> observation.liveness() == Liveness.UNKNOWN)
@@ -479,7 +496,8 @@ return ClusterView.builder().members(Optional.of(list)).observations(List.copyOf
             return;
         }
         Map<ProbeTarget, ProbeResponse> replacements = new LinkedHashMap<>();
-        queryAll(cache.clusterId(), 
+        queryAll(
+                cache.clusterId(),
                 responses.values().stream()
                         .flatMap(response -> response.misdirected().stream())
                         .map(ProbeTarget::anyMemberAt),
@@ -495,7 +513,11 @@ return ClusterView.builder().members(Optional.of(list)).observations(List.copyOf
     /** Fetches the member list from the bootstrap peers, and derives the local member ID from it. */
     private Optional<MemberList> queryBootstrapPeers(Deadline deadline) throws InterruptedException {
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(cache.clusterId(), bootstrapPeers.clientUrls().stream().map(ProbeTarget::anyMemberAt), responses, deadline);
+        queryAll(
+                cache.clusterId(),
+                bootstrapPeers.clientUrls().stream().map(ProbeTarget::anyMemberAt),
+                responses,
+                deadline);
         Optional<MemberList> confirmedList = responses.values().stream()
                 .map(ProbeResponse::confirmedList)
                 .flatMap(Optional::stream)
@@ -520,12 +542,16 @@ return ClusterView.builder().members(Optional.of(list)).observations(List.copyOf
     }
 
     /** Queries, in parallel, the targets that are not in {@code responses} yet. */
-    private void queryAll(Optional<ClusterId> expectedCluster, Stream<ProbeTarget> targets, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
+    private void queryAll(
+            Optional<ClusterId> expectedCluster,
+            Stream<ProbeTarget> targets,
+            Map<ProbeTarget, ProbeResponse> responses,
+            Deadline deadline)
             throws InterruptedException {
         List<ProbeTarget> pending = targets.filter(target -> !responses.containsKey(target))
                 .distinct()
                 .toList();
-        
+
         List<Callable<ProbeResponse>> calls = pending.stream()
                 .<Callable<ProbeResponse>>map(target -> () -> query(target, expectedCluster, deadline))
                 .toList();

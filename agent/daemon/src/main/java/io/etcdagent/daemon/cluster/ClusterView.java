@@ -66,8 +66,7 @@ public record ClusterView(
                 .dataLoss(dataLoss)
                 .otherClusters(otherClusters)
                 .peerTlsFailures(peerTlsFailures)
-                .connectivity(connectivity)
-                ;
+                .connectivity(connectivity);
     }
 
     /**
@@ -262,12 +261,16 @@ public record ClusterView(
      * original of a discarded one. The member lists need not overlap, because either may have dropped the other's members.
      */
     public Optional<OtherCluster> successor() {
-        return replacementCluster().or(() -> otherClusters.stream()
-                .filter(other -> servingVoters().isEmpty())
-                .filter(other -> other.hasKnownMember()
-                        || other.members().clusterId().equals(members.orElseThrow().clusterId())
-                        || OtherClusterDetector.isRebuiltFrom(members.orElseThrow().members(), other.members()))
-                .findFirst());
+        return replacementCluster()
+                .or(() -> otherClusters.stream()
+                        .filter(other -> servingVoters().isEmpty())
+                        .filter(other -> other.hasKnownMember()
+                                || other.members()
+                                        .clusterId()
+                                        .equals(members.orElseThrow().clusterId())
+                                || OtherClusterDetector.isRebuiltFrom(
+                                        members.orElseThrow().members(), other.members()))
+                        .findFirst());
     }
 
     /** Returns each other cluster once, although it may be live at several endpoints. */
@@ -282,7 +285,10 @@ public record ClusterView(
         String prefix = isSplit()
                 ? "Two clusters are live and accept writes: " + (servingVoters().isEmpty() ? "" : "this cluster and ")
                 : "This node's cluster has no quorum, but another cluster is live: ";
-        return distinctOtherClusters().stream().map(OtherCluster::describe).reduce((first, next) -> first + ", " + next).map(others -> prefix + others + ".");
+        return distinctOtherClusters().stream()
+                .map(OtherCluster::describe)
+                .reduce((first, next) -> first + ", " + next)
+                .map(others -> prefix + others + ".");
     }
 
     /** Returns the members whose client port fails the TLS handshake, in member list order. */
@@ -313,7 +319,10 @@ public record ClusterView(
             return Quorum.SERVING;
         }
         MemberList list = members.get();
-        if (list.voters().stream().filter(voter -> liveness(voter) != Liveness.DEAD).count() < list.quorum()) {
+        if (list.voters().stream()
+                        .filter(voter -> liveness(voter) != Liveness.DEAD)
+                        .count()
+                < list.quorum()) {
             return Quorum.LOST;
         }
         return observations.stream().anyMatch(MemberObservation::rejectsAgent) ? Quorum.UNKNOWN : Quorum.UNREACHABLE;
@@ -516,7 +525,6 @@ public record ClusterView(
         private List<OtherCluster> otherClusters = List.of();
         private Map<Member, TlsFailure> peerTlsFailures = Map.of();
         private Connectivity connectivity = Connectivity.STABLE;
-        
 
         private Builder() {}
 

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.etcd.Member;
-import java.util.Optional;
 import io.etcdagent.daemon.etcd.MemberId;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * Connectivity problems that are derived from the history of health checks.
@@ -40,6 +40,4 @@ public record Connectivity(Map<MemberId, Flapping> flapping, Map<MemberId, Durat
     private static String format(Duration duration) {
         return duration.toHours() < 2 ? duration.toMinutes() + " min" : duration.toHours() + " h";
     }
-
-
 }

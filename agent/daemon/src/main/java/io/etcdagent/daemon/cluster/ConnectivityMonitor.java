@@ -109,7 +109,6 @@ public final class ConnectivityMonitor implements AutoCloseable {
         CachedDisruption.State record = disruption.get();
         return view.toBuilder()
                 .connectivity(new Connectivity(Map.copyOf(flapping), absences.update(view, record)))
-                
                 .build();
     }
 

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
@@ -66,11 +66,7 @@ public final class HealthReporter {
     HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
         NodeHealth nodeHealth = nodeHealth(observation, age, additional);
         return new HealthReport(
-                cluster(observation.cluster(), additional),
-                members(observation.cluster()),
-                nodeHealth,
-                null,
-                null);
+                cluster(observation.cluster(), additional), members(observation.cluster()), nodeHealth, null, null);
     }
 
     /**
@@ -101,7 +97,8 @@ public final class HealthReporter {
             String noMemberList = "No member list is available from the local etcd or the cache: "
                     + view.alarmsFailure().orElse("unknown error") + ".";
             return new ClusterHealth(
-                    null, Verdict.UNKNOWN,
+                    null,
+                    Verdict.UNKNOWN,
                     Stream.concat(Stream.of(noMemberList), additional.cluster().stream())
                             .toList(),
                     null);
@@ -122,8 +119,7 @@ public final class HealthReporter {
         addAlarmReasons(view, statuses, reasons);
         list.members().stream()
                 .filter(Member::learner)
-                .forEach(member -> reasons.add(member.label()
-                        + " is a learner that has not been promoted."));
+                .forEach(member -> reasons.add(member.label() + " is a learner that has not been promoted."));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1 && !additional.upgrading()) {
             reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
@@ -155,14 +151,14 @@ public final class HealthReporter {
         cluster.dataLoss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
                 .or(() -> TlsAdvice.forPeers(cluster))
-                .ifPresent(
-                        advice -> reasons.add(advice.cause()));
+                .ifPresent(advice -> reasons.add(advice.cause()));
         return reasons;
     }
 
     /** An expired server certificate and a CA that etcd has not loaded shut out every new client, not only this agent. */
     private static Verdict verdictWithoutResponse(ClusterView view) {
-        boolean serverFault = view.clientTlsFailures().containsValue(TlsFailure.SERVER_EXPIRED) || view.clientTlsFailures().containsValue(TlsFailure.STALE_CA);
+        boolean serverFault = view.clientTlsFailures().containsValue(TlsFailure.SERVER_EXPIRED)
+                || view.clientTlsFailures().containsValue(TlsFailure.STALE_CA);
         return view.quorum() == Quorum.UNKNOWN && !serverFault ? Verdict.UNKNOWN : Verdict.UNAVAILABLE;
     }
 
@@ -287,8 +283,10 @@ public final class HealthReporter {
             reasons.add(describeListAge(view));
         }
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
-        Verdict verdictOtherwise = observation.unit().map(UnitState::isActive).orElse(true) ? verdictWithoutResponse(view) : Verdict.UNAVAILABLE;
-return new NodeHealth(
+        Verdict verdictOtherwise = observation.unit().map(UnitState::isActive).orElse(true)
+                ? verdictWithoutResponse(view)
+                : Verdict.UNAVAILABLE;
+        return new NodeHealth(
                 view.localId().map(MemberId::hex).orElse(null),
                 view.localMember().map(Member::name).orElse(""),
                 node.host(),

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -51,8 +51,6 @@ public final class OtherClusterDetector implements AutoCloseable {
 
     /** How long to skip an address that turned out to be an alias of a member of this cluster. */
     private static final Duration ALIAS_MAX_AGE = Duration.ofMinutes(1);
-
-    
 
     private final EtcdConnections connections;
     private final List<URI> configuredPeers;
@@ -112,7 +110,8 @@ public final class OtherClusterDetector implements AutoCloseable {
      * that their cluster is not reported as a split brain or a rebuild.
      */
     public void moveTo(Optional<PersistedMembers> members) {
-        boolean related = members.filter(list -> isRebuiltFrom(knownMembers.values(), list.toMemberList())).isPresent();
+        boolean related = members.filter(list -> isRebuiltFrom(knownMembers.values(), list.toMemberList()))
+                .isPresent();
         switchCluster.accept(members);
         if (!related) {
             forgetRequested.set(true);
@@ -300,7 +299,8 @@ public final class OtherClusterDetector implements AutoCloseable {
 
     /** Switches the agent to the successor of its cluster, whose addresses are still scanned. */
     public void switchTo(MemberList members) {
-        switchCluster.accept(Optional.of(PersistedMembers.of(members, cluster.get().localId(), time.now())));
+        switchCluster.accept(
+                Optional.of(PersistedMembers.of(members, cluster.get().localId(), time.now())));
     }
 
     /** Returns the health check that reports other clusters, or empty if there are none. */

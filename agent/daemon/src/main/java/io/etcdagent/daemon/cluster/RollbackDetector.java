@@ -85,8 +85,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class RollbackDetector implements AutoCloseable {
 
-    
-
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
 
     /**
@@ -398,7 +396,7 @@ public final class RollbackDetector implements AutoCloseable {
     private @Nullable HealthObservation previousObservation;
     private @Nullable HealthObservation latestObservation;
     private @Nullable Startup startup;
-private boolean switching;
+    private boolean switching;
     private PersistedState savedState;
     private Deadline nextPublish;
 
@@ -739,17 +737,29 @@ private boolean switching;
     }
 
     /**
- * Moves the marks and findings aside, and evaluates nothing until the agent has switched clusters. A fork has the same
- * cluster ID, so the other branch's marks would be reported to all of its agents as lost writes. Thread-safe.
- */
-public void resetDuring(Runnable clusterSwitch) {
-mutex.run(() -> { switching = true; switchTo(""); marks = Marks.NONE; state = snapshot(); savedState = state; });
-try { clusterSwitch.run(); } finally {
-mutex.run(() -> { switching = false; acceptedAtNanos = time.nanos(); latestObservation = null; });
-}
-}
+     * Moves the marks and findings aside, and evaluates nothing until the agent has switched clusters. A fork has the same
+     * cluster ID, so the other branch's marks would be reported to all of its agents as lost writes. Thread-safe.
+     */
+    public void resetDuring(Runnable clusterSwitch) {
+        mutex.run(() -> {
+            switching = true;
+            switchTo("");
+            marks = Marks.NONE;
+            state = snapshot();
+            savedState = state;
+        });
+        try {
+            clusterSwitch.run();
+        } finally {
+            mutex.run(() -> {
+                switching = false;
+                acceptedAtNanos = time.nanos();
+                latestObservation = null;
+            });
+        }
+    }
 
-/** Switches to the given cluster. The state of a previous cluster is moved aside. */
+    /** Switches to the given cluster. The state of a previous cluster is moved aside. */
     private void switchTo(String newClusterId) {
         if (clusterId.equals(newClusterId)) {
             return;
@@ -833,8 +843,11 @@ mutex.run(() -> { switching = false; acceptedAtNanos = time.nanos(); latestObser
     private Optional<MemberId> identifyLocalMember(Startup currentStartup, HealthObservation observation) {
         if (currentStartup.raftStart().isPresent() || !currentStartup.searched()) {
             // A copy of the data, or a start with etcd's defaults, can have the ID of a member on another host.
-ClusterView view = observation.cluster();
-return currentStartup.raftStart().map(RaftStart::memberId).filter(id -> view.status(id).isEmpty() || view.localId().equals(Optional.of(id)));
+            ClusterView view = observation.cluster();
+            return currentStartup
+                    .raftStart()
+                    .map(RaftStart::memberId)
+                    .filter(id -> view.status(id).isEmpty() || view.localId().equals(Optional.of(id)));
         }
         return observation
                 .cluster()

@@ -1,27 +1,27 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.etcd.Member;
-import java.util.Optional;
 import io.etcdagent.daemon.assessment.Assessment.Data;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.daemon.assessment.Assessment.Remedy;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
-import java.util.Comparator;
-import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
-import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.assessment.Assessment.Host;
-import java.util.List;
-import io.etcdagent.daemon.assessment.Assessment.ProcessState;
-import java.util.stream.Stream;
-import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.assessment.Assessment.Membership;
+import io.etcdagent.daemon.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.assessment.Assessment.Remedy.Urgency;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.diagnosis.Diagnosis.Match;
+import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.NextStep;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
 
 /** Derives the {@link Assessment} from the evidence and the failures that match it. Performs no I/O. */
 final class Assessor {
@@ -59,20 +59,26 @@ final class Assessor {
                 examined,
                 assessor.remedy(),
                 context.disruption(),
-                matches.isEmpty() ? evidence.notServing().message() : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): " + matches.get(0).describe(evidence),
-matches.stream().findFirst().flatMap(Match::line));
+                matches.isEmpty()
+                        ? evidence.notServing().message()
+                        : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): "
+                                + matches.get(0).describe(evidence),
+                matches.stream().findFirst().flatMap(Match::line));
     }
 
     private Optional<ConfiguredMember.Membership> lookUp() {
         Optional<MemberList> list = context.target().members();
         return evidence.localConfig()
-                .map(config -> new ConfiguredMember(config.settings().name().value(), config.peerUrls(), evidence.localId()))
+                .map(config ->
+                        new ConfiguredMember(config.settings().name().value(), config.peerUrls(), evidence.localId()))
                 .flatMap(configured -> list.map(configured.withFallbackId(list)::findIn));
     }
 
     /** The ID with which the member has responded takes precedence over the settings. */
     private Optional<Member> member() {
-        return evidence.localId().flatMap(context.target()::find).or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry));
+        return evidence.localId()
+                .flatMap(context.target()::find)
+                .or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry));
     }
 
     private Membership membership(Data data) {
@@ -83,7 +89,8 @@ matches.stream().findFirst().flatMap(Match::line));
         if (member.isPresent() && !member.get().isStarted()) {
             return Membership.UNSTARTED;
         }
-        if (member.isEmpty() && (data == Data.START_BLOCKED || (evidence.localId().isEmpty() && lookUp().isPresent()))) {
+        if (member.isEmpty()
+                && (data == Data.START_BLOCKED || (evidence.localId().isEmpty() && lookUp().isPresent()))) {
             return Membership.NONE;
         }
         if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent()) {
@@ -109,7 +116,10 @@ matches.stream().findFirst().flatMap(Match::line));
             return Data.ABSENT;
         }
         if (preflight.has(Kind.WRONG_DATA) && process() != ProcessState.SERVING) {
-            return evidence.cluster().successor().isEmpty() && DiskEvidence.memberIdMismatch(evidence).isMet() ? Data.OTHER_MEMBER : Data.OTHER_CLUSTER;
+            return evidence.cluster().successor().isEmpty()
+                            && DiskEvidence.memberIdMismatch(evidence).isMet()
+                    ? Data.OTHER_MEMBER
+                    : Data.OTHER_CLUSTER;
         }
         if (DiskEvidence.rolledBack(evidence).isMet()) {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
@@ -124,7 +134,8 @@ matches.stream().findFirst().flatMap(Match::line));
         Optional<Data> data = switch (match.failure().id()) {
             case WIPED -> Optional.of(Data.ABSENT);
             case ROLLED_BACK -> Optional.of(Data.ROLLED_BACK);
-            case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING, DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT -> Optional.of(Data.DAMAGED);
+            case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING, DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT ->
+                Optional.of(Data.DAMAGED);
             case MEMBER_STALLED, CRASHED_LOADING_DATA, CORRUPT_AT_START -> Optional.of(Data.SUSPECT);
             // Any host that reaches the peer port can trigger the log line.
             case MEMBER_ID_MISMATCH -> match.proven() ? Optional.of(Data.OTHER_MEMBER) : Optional.empty();
@@ -136,7 +147,8 @@ matches.stream().findFirst().flatMap(Match::line));
 
     private ProcessState process() {
         ClusterView cluster = evidence.cluster();
-        if (cluster.clusterMismatch().isEmpty() && evidence.localMember().filter(cluster::isServing).isPresent()) {
+        if (cluster.clusterMismatch().isEmpty()
+                && evidence.localMember().filter(cluster::isServing).isPresent()) {
             return ProcessState.SERVING;
         }
         UnitState unit = evidence.observation().unit().orElse(null);
@@ -169,7 +181,8 @@ matches.stream().findFirst().flatMap(Match::line));
         }
         boolean severe = match.failure().severity().compareTo(Severity.BLOCKING) <= 0;
         // A stopped member is started even if the agent cannot query the others.
-        boolean measured = match.proven() && (match.failure().severity() == Severity.FATAL || !evidence.isUnitInactive());
+        boolean measured =
+                match.proven() && (match.failure().severity() == Severity.FATAL || !evidence.isUnitInactive());
         return severe && (measured || match.equals(matches.get(0))) ? Urgency.BLOCKING : Urgency.MINOR;
     }
 }

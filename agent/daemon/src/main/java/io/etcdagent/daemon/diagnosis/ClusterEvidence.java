@@ -16,7 +16,9 @@ final class ClusterEvidence {
     private ClusterEvidence() {}
 
     static ConditionResult twoClusters(Evidence evidence) {
-        return ConditionResult.metIfPresent(evidence.cluster().describeOtherClusters().filter(text -> evidence.cluster().isSplit()));
+        return ConditionResult.metIfPresent(evidence.cluster()
+                .describeOtherClusters()
+                .filter(text -> evidence.cluster().isSplit()));
     }
 
     static ConditionResult lostWrites(Evidence evidence) {
@@ -32,10 +34,17 @@ final class ClusterEvidence {
      * disabled by default before etcd 3.5.
      */
     static List<NextStep> flappingRemedy(Evidence evidence) {
-        List<String> hosts = evidence.members().stream().filter(evidence.cluster()::isFlapping).map(Member::hostName).toList();
-        NextStep check = new NextStep("To check the network link and the load", "ip -s link; journalctl -k -n 50; uptime").on(hosts);
-        NextStep preVote = new NextStep("To prevent the elections, enable pre-vote (ETCD_PRE_VOTE=true). To apply it", "etcd-agentctl restart");
-        return evidence.cluster().connectivity().flapping().values().stream().anyMatch(Connectivity.Flapping::causesElections)
+        List<String> hosts = evidence.members().stream()
+                .filter(evidence.cluster()::isFlapping)
+                .map(Member::hostName)
+                .toList();
+        NextStep check = new NextStep(
+                        "To check the network link and the load", "ip -s link; journalctl -k -n 50; uptime")
+                .on(hosts);
+        NextStep preVote = new NextStep(
+                "To prevent the elections, enable pre-vote (ETCD_PRE_VOTE=true). To apply it", "etcd-agentctl restart");
+        return evidence.cluster().connectivity().flapping().values().stream()
+                        .anyMatch(Connectivity.Flapping::causesElections)
                 ? List.of(check, preVote.on(hosts).optional())
                 : List.of(check);
     }
@@ -52,7 +61,9 @@ final class ClusterEvidence {
     }
 
     static ConditionResult staleCa(Evidence evidence) {
-        return ConditionResult.metIfPresent(tlsAdvice(evidence).filter(advice -> advice.failure() == TlsFailure.STALE_CA).map(TlsAdvice::cause));
+        return ConditionResult.metIfPresent(tlsAdvice(evidence)
+                .filter(advice -> advice.failure() == TlsFailure.STALE_CA)
+                .map(TlsAdvice::cause));
     }
 
     static List<NextStep> tlsRemedy(Evidence evidence) {
@@ -63,9 +74,7 @@ final class ClusterEvidence {
     }
 
     private static Optional<TlsAdvice> tlsAdvice(Evidence evidence) {
-        return TlsAdvice.forClients(evidence.cluster())
-                .or(() -> TlsAdvice.forPeers(evidence.cluster()))
-                ;
+        return TlsAdvice.forClients(evidence.cluster()).or(() -> TlsAdvice.forPeers(evidence.cluster()));
     }
 
     static ConditionResult handshakeFails(Evidence evidence) {

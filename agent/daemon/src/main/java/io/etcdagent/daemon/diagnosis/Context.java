@@ -1,12 +1,13 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.assessment.Assessment.Intent;
+import io.etcdagent.daemon.assessment.RebuildSource;
 import io.etcdagent.daemon.assessment.UniqueWrites;
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.assessment.RebuildSource;
-import io.etcdagent.daemon.assessment.Assessment.Intent;
 import java.util.Optional;
-import io.etcdagent.daemon.cluster.ClusterView;
+
 /**
  * What the agent's other components contribute to a diagnosis. See {@link Assessment} for their meaning.
  *
@@ -14,7 +15,8 @@ import io.etcdagent.daemon.cluster.ClusterView;
  */
 public record Context(
         Intent intent,
-        ClusterView target, UniqueWrites uniqueWrites,
+        ClusterView target,
+        UniqueWrites uniqueWrites,
         PreflightReport preflight,
         Optional<Disruption> disruption,
         Optional<RebuildSource> rebuildSource) {}

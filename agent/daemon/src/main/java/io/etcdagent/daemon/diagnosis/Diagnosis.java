@@ -1,17 +1,17 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.preflight.PreflightFinding;
-import io.etcdagent.daemon.advice.RepairPlanner;
-import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.advice.Plan;
+import io.etcdagent.daemon.advice.RepairPlanner;
+import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.Failure.Kind;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
@@ -75,7 +75,7 @@ final class Diagnosis {
                 findFailureLogLines(evidence.log().relevantInvocation());
         Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line.text(), 0, 0));
         List<Match> matches = new ArrayList<>();
-        
+
         for (Failure failure : FailureCatalog.ALL) {
             if (evaluate(failure.exclusions(), evidence).stream().anyMatch(ConditionResult::isMet)) {
                 continue;
@@ -116,9 +116,14 @@ final class Diagnosis {
         PreflightReport preflight = evidence.context().preflight();
         boolean healthy = evidence.notServing().isUnmet();
         boolean dataDiagnosed = failures.stream().anyMatch(Match::forbidsStart);
-        boolean exitQuoted = !healthy && failures.stream().anyMatch(match -> match.canExplainExit() && match.line().isPresent());
+        boolean exitQuoted = !healthy
+                && failures.stream()
+                        .anyMatch(
+                                match -> match.canExplainExit() && match.line().isPresent());
         List<Match> matches = new ArrayList<>(failures);
-        if (!healthy && (preflight.has(PreflightFinding.Kind.START_BLOCKED) || preflight.has(PreflightFinding.Kind.VOLUME_NOT_MOUNTED))) {
+        if (!healthy
+                && (preflight.has(PreflightFinding.Kind.START_BLOCKED)
+                        || preflight.has(PreflightFinding.Kind.VOLUME_NOT_MOUNTED))) {
             // etcd's exit and its missing data are only consequences of that finding.
             matches.removeIf(match -> match.failure().id() != DiagnosisId.NO_QUORUM);
         }
@@ -131,7 +136,9 @@ final class Diagnosis {
                 default -> finding.blocksStart() || (finding.blocksRestart() && !exitQuoted);
             };
             if (relevant) {
-                matches.add(finding.blocksStart() ? 0 : matches.size(), new Match(FailureCatalog.of(finding, healthy), Optional.empty(), List.of(), true));
+                matches.add(
+                        finding.blocksStart() ? 0 : matches.size(),
+                        new Match(FailureCatalog.of(finding, healthy), Optional.empty(), List.of(), true));
             }
         }
         return matches;
@@ -143,7 +150,8 @@ final class Diagnosis {
         Assessment assessment = Assessor.assess(evidence, matches, true);
         Plan plan = RepairPlanner.plan(assessment);
         List<FindingView> findings = new ArrayList<>();
-        matches.forEach(match -> findings.add(toView(match, findings.isEmpty() ? plan.steps() : List.of(), assessment, evidence)));
+        matches.forEach(match ->
+                findings.add(toView(match, findings.isEmpty() ? plan.steps() : List.of(), assessment, evidence)));
         String memberStatus = evidence.notServing().message();
         String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
@@ -156,7 +164,9 @@ final class Diagnosis {
                 List.copyOf(ruledOut),
                 evidence.log().tail(),
                 List.copyOf(evidence.skippedChecks()),
-                evidence.observation().observedAt().toString(), plan.action(), plan.steps());
+                evidence.observation().observedAt().toString(),
+                plan.action(),
+                plan.steps());
     }
 
     /**
@@ -221,16 +231,26 @@ final class Diagnosis {
         if (failure.explanation() != null) {
             reasons.add(evidence.expand(failure.explanation()));
         }
-        match.results().forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
+        match.results()
+                .forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
         RecoveryAdvice recovery = failure.recovery();
         boolean losesWrites = assessment.uniqueWrites().level() != UniqueWrites.Level.NONE;
         if (recovery == RecoveryAdvice.RECOMMENDED) {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
             recovery = assessment.needsNewData() && !losesWrites ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }
-        if (losesWrites && !steps.isEmpty() && (assessment.needsNewData() || assessment.uniqueWrites().level() == UniqueWrites.Level.CERTAIN)) {
+        if (losesWrites
+                && !steps.isEmpty()
+                && (assessment.needsNewData() || assessment.uniqueWrites().level() == UniqueWrites.Level.CERTAIN)) {
             reasons.add(assessment.uniqueWrites().evidence());
         }
-        return new FindingView(failure.id().wireName(), match.describe(evidence), match.line().orElse(null), List.copyOf(reasons), steps, evidence.expand(failure.warning()), recovery);
+        return new FindingView(
+                failure.id().wireName(),
+                match.describe(evidence),
+                match.line().orElse(null),
+                List.copyOf(reasons),
+                steps,
+                evidence.expand(failure.warning()),
+                recovery);
     }
 }

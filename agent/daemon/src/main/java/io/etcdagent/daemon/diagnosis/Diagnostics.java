@@ -85,7 +85,19 @@ public final class Diagnostics {
     /** Like {@link #assess}, but reads neither the disk nor the log, and therefore does not block. */
     public Assessment assessCached(HealthObservation observation, Optional<LocalMember> member, Context context) {
         EtcdLog noLog = new EtcdLog(List.of(), List.of());
-        return Diagnosis.assess(new Evidence(node, observation, member, Optional.empty(), noLog, Optional.empty(), Optional.empty(), context, Marks.NONE, List.of()), false);
+        return Diagnosis.assess(
+                new Evidence(
+                        node,
+                        observation,
+                        member,
+                        Optional.empty(),
+                        noLog,
+                        Optional.empty(),
+                        Optional.empty(),
+                        context,
+                        Marks.NONE,
+                        List.of()),
+                false);
     }
 
     private Evidence collect(HealthObservation observation, Context context) {
@@ -118,7 +130,9 @@ public final class Diagnostics {
                 log,
                 change,
                 lastOperation.get(),
-                context, highWaterMarks.get(), skippedChecks);
+                context,
+                highWaterMarks.get(),
+                skippedChecks);
     }
 
     private static boolean mayBeDatabaseCrash(InvocationLog invocation) {

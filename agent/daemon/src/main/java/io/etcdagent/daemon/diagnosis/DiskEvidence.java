@@ -103,8 +103,7 @@ record DiskEvidence(
     }
 
     private boolean hasData() {
-        return !data.isAbsent()
-                && (walDirectory.startsWith(directory) || databaseExists || snapshotIndex.isPresent());
+        return !data.isAbsent() && (walDirectory.startsWith(directory) || databaseExists || snapshotIndex.isPresent());
     }
 
     private boolean hasWalEntries() {
@@ -236,8 +235,12 @@ record DiskEvidence(
         Optional<ClusterMismatch> mismatch = evidence.cluster().clusterMismatch();
         return mismatch.isPresent()
                 ? ConditionResult.met(mismatch.get().describe())
-                : ConditionResult.metIfPresent(evidence.disk().map(DiskEvidence::data).filter(data -> data.isForeignTo(evidence.cluster()))
-.map(data -> "The WAL belongs to cluster " + data.cluster().orElseThrow() + ", but the responding members belong to cluster " + evidence.cluster().members().orElseThrow().clusterId() + "."));
+                : ConditionResult.metIfPresent(evidence.disk()
+                        .map(DiskEvidence::data)
+                        .filter(data -> data.isForeignTo(evidence.cluster()))
+                        .map(data -> "The WAL belongs to cluster "
+                                + data.cluster().orElseThrow() + ", but the responding members belong to cluster "
+                                + evidence.cluster().members().orElseThrow().clusterId() + "."));
     }
 
     /** Met if the local data belongs to another cluster while the recorded cluster has a quorum without this member. */

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.cluster.EtcdctlCommand;
-import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.NodeIdentity;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.discovery.LocalMember;
@@ -340,13 +340,19 @@ record Evidence(
             return ConditionResult.unmet(quorum.describe());
         }
         MemberList list = cluster().members().orElseThrow();
-        return ConditionResult.met("A quorum requires " + list.quorum() + " of " + list.voters().size() + " voters. " + describeVoters(list));
+        return ConditionResult.met("A quorum requires " + list.quorum() + " of "
+                + list.voters().size() + " voters. " + describeVoters(list));
     }
 
     /** Without a member list, only an etcd that is running shows that the agent's settings are the obstacle. */
     ConditionResult quorumUnknown() {
-        return ConditionResult.of(cluster().quorum() == Quorum.UNKNOWN && (cluster().members().isPresent() || !isUnitInactive()),
-                cluster().members().map(this::describeVoters).orElseGet(() -> "No member list is available: " + cluster().alarmsFailure().orElse("unknown error") + "."));
+        return ConditionResult.of(
+                cluster().quorum() == Quorum.UNKNOWN && (cluster().members().isPresent() || !isUnitInactive()),
+                cluster()
+                        .members()
+                        .map(this::describeVoters)
+                        .orElseGet(() -> "No member list is available: "
+                                + cluster().alarmsFailure().orElse("unknown error") + "."));
     }
 
     private String describeVoters(MemberList list) {

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.preflight.PreflightFinding;
-import io.etcdagent.protocol.ShellWords;
-import io.etcdagent.daemon.cluster.Quorum;
 import static io.etcdagent.daemon.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.diagnosis.Evidence.unitFailure;
@@ -20,14 +17,17 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMEND
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.discovery.PeerUrlChange;
+import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Scope;
+import io.etcdagent.protocol.ShellWords;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -52,7 +52,7 @@ final class FailureCatalog {
             "Do not wipe or replace the member: its settings are the cause.";
     private static final String DO_NOT_REPLACE_INTACT_DATA =
             "Do not wipe or replace the member: its data is not the cause.";
-    
+
     private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members to work around this.";
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
@@ -182,7 +182,8 @@ final class FailureCatalog {
                     .describe("The data of {member} was rolled back and is missing acknowledged writes.")
                     .explain(
                             "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
-                    .nextStep(FailureCatalog::deleteImplausibleClaim).build(DO_NOT_FORCE, RECOMMENDED),
+                    .nextStep(FailureCatalog::deleteImplausibleClaim)
+                    .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
                     .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
@@ -203,7 +204,8 @@ final class FailureCatalog {
                     .describe("The WAL of {member} is corrupt.")
                     .explain("etcd can repair only a torn write at the end of the WAL.")
                     .nextStep(CHECK_DISK)
-                    .thenRetry().build(DO_NOT_WIPE, RECOMMENDED),
+                    .thenRetry()
+                    .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.WAL_MISSING, FATAL)
                     .logPatterns(
                             "(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
@@ -284,14 +286,16 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
                     .describe("The database file of {member} is corrupt.")
                     .nextStep(CHECK_DISK)
-                    .thenRetry().build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
+                    .thenRetry()
+                    .build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
             failure(DiagnosisId.CORRUPT_AT_START, FATAL)
                     .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
                     .describe(
                             "{member} cannot start because its data differs from that of its peers at the same revision.")
                     .explain("etcd compares hashes at startup (--experimental-initial-corrupt-check).")
                     .nextStep("Compare the other members, using the same --rev for all", "{etcdctl} endpoint hashkv")
-                    .thenRetry().build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
+                    .thenRetry()
+                    .build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
 
             // Binary, settings and addresses
             failure(DiagnosisId.PORT_IN_USE, FATAL)
@@ -418,7 +422,8 @@ final class FailureCatalog {
                     .explain(
                             "A joining member validates the setting against the member list, including members that were added but never started.")
                     .nextStep("Compare them", "etcd-agentctl members; {settings}")
-                    .manualStep("List every member in the setting.").build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
+                    .manualStep("List every member in the setting.")
+                    .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logPatterns("PeerURLs: no match found for existing member")
                     .logPatterns("unmatched member while checking PeerURLs")
@@ -529,7 +534,9 @@ final class FailureCatalog {
                     .logPatterns("tls: first record does not look like a TLS handshake")
                     .preconditions(Evidence::anyRunningMemberNotServing)
                     .unless(ClusterEvidence::staleCa)
-                    .provenBy(ClusterEvidence::handshakeFails).describe("TLS connections from peers or clients are failing.").nextStep(ClusterEvidence::tlsRemedy)
+                    .provenBy(ClusterEvidence::handshakeFails)
+                    .describe("TLS connections from peers or clients are failing.")
+                    .nextStep(ClusterEvidence::tlsRemedy)
                     .explain("The side that rejects the certificate logs the reason.")
                     .nextStep(
                             "Read the logs of the other members, and check all certificate dates",
@@ -545,7 +552,8 @@ final class FailureCatalog {
                             "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
                     .nextStep("Check etcd's log, and wait if the member is making progress", "{log}")
                     .manualStep("Check the disk, and the firewall rules for the peer port.")
-                    .thenRetry().build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
+                    .thenRetry()
+                    .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_QUORUM, BLOCKING)
                     .logPatterns("failed to publish local member to cluster through raft")
                     .logPatterns("etcdserver: request timed out")
@@ -559,9 +567,12 @@ final class FailureCatalog {
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
                     .unless(ClusterEvidence::staleCa)
-                    .describe(
-                            Quorum.UNKNOWN.describe())
-                    .nextStep("Set ETCD_AGENT_ENDPOINT, the TLS files, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses", "etcd-agent --check-config").nextStep(ClusterEvidence::tlsRemedy).build(
+                    .describe(Quorum.UNKNOWN.describe())
+                    .nextStep(
+                            "Set ETCD_AGENT_ENDPOINT, the TLS files, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
+                            "etcd-agent --check-config")
+                    .nextStep(ClusterEvidence::tlsRemedy)
+                    .build(
                             "Do not replace or rebuild anything until the agent can query the members.",
                             NOT_RECOMMENDED),
             failure(DiagnosisId.CORRUPT, BLOCKING)
@@ -635,7 +646,8 @@ final class FailureCatalog {
                     .manualStep(
                             "If etcd was just upgraded, reinstall the previous version instead of replacing the member.")
                     .nextStep("Check the database file", "etcd-agentctl db check --file {database}")
-                    .thenRetry().build(DO_NOT_WIPE, OPERATOR_DECISION),
+                    .thenRetry()
+                    .build(DO_NOT_WIPE, OPERATOR_DECISION),
             failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedWithError)
@@ -656,29 +668,41 @@ final class FailureCatalog {
     /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
     static Failure of(PreflightFinding finding, boolean healthy) {
         if (finding.kind() == PreflightFinding.Kind.START_BLOCKED) {
-            return failure(DiagnosisId.START_BLOCKED, FATAL).describe(finding.message())
-                    .build("Do not remove that directory: without data, etcd could bootstrap a new cluster.", RECOMMENDED);
+            return failure(DiagnosisId.START_BLOCKED, FATAL)
+                    .describe(finding.message())
+                    .build(
+                            "Do not remove that directory: without data, etcd could bootstrap a new cluster.",
+                            RECOMMENDED);
         }
-        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
+        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
+                || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
         Failure.Builder entry = failure(
-                        finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED ? DiagnosisId.VOLUME_NOT_MOUNTED : DiagnosisId.PREFLIGHT,
+                        finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED
+                                ? DiagnosisId.VOLUME_NOT_MOUNTED
+                                : DiagnosisId.PREFLIGHT,
                         finding.blocksStart() ? FATAL : DEGRADED)
                 .describe(finding.message());
-        if (!healthy && finding.blocksRestart() && !finding.blocksStart() && finding.kind() != PreflightFinding.Kind.PEER_URL_MISMATCH) {
+        if (!healthy
+                && finding.blocksRestart()
+                && !finding.blocksStart()
+                && finding.kind() != PreflightFinding.Kind.PEER_URL_MISMATCH) {
             entry.thenRetry();
         }
         return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> finding.nextSteps()))
-                .build(finding.blocksRestart() ? "Do not start or restart etcd, or reboot this host, until this is fixed." : "Do not replace the member because of this.",
+                .build(
+                        finding.blocksRestart()
+                                ? "Do not start or restart etcd, or reboot this host, until this is fixed."
+                                : "Do not replace the member because of this.",
                         unusableData ? OPERATOR_DECISION : NOT_RECOMMENDED);
     }
 
     private static List<NextStep> deleteImplausibleClaim(Evidence evidence) {
         return DiskEvidence.implausibleRollbackClaim(evidence).stream()
-                .map(claim -> new NextStep("The cluster has not reached that position, so the key was forged or restored from a backup. To delete it",
+                .map(claim -> new NextStep(
+                        "The cluster has not reached that position, so the key was forged or restored from a backup. To delete it",
                         "{etcdctl} del " + ShellWords.quote(claim.key())))
                 .toList();
     }
-
 
     private static Failure.Builder failure(DiagnosisId id, Severity severity) {
         return new Failure.Builder(id, severity);

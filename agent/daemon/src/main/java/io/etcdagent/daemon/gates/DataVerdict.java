@@ -1,13 +1,14 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.assessment.Assessment;
-import java.util.Optional;
-import java.util.List;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationRequest;
+import java.util.List;
+import java.util.Optional;
+
 /**
  * Whether a recovery or a join may replace the local data without consent.
  *
@@ -16,7 +17,9 @@ import io.etcdagent.protocol.GateView;
 public record DataVerdict(UniqueWrites uniqueWrites, Optional<String> doubt) {
 
     public static Optional<String> findDoubt(Assessment assessment) {
-        return assessment.needsNewData() || assessment.member().isEmpty() ? Optional.empty() : Optional.of(assessment.cause());
+        return assessment.needsNewData() || assessment.member().isEmpty()
+                ? Optional.empty()
+                : Optional.of(assessment.cause());
     }
 
     /** Adds a later comparison, which cannot lift an earlier finding: a stop or a switch may hide its evidence. */
@@ -32,9 +35,15 @@ public record DataVerdict(UniqueWrites uniqueWrites, Optional<String> doubt) {
     /** Evaluates the gate. It is attributed to any other failed gate, so that consent is asked only when it suffices. */
     public GateView check(ConfiguredMember member, List<GateView> otherGates, OperationRequest request) {
         String evidence = doubt.filter(cause -> uniqueWrites.level() == UniqueWrites.Level.NONE)
-                .map(cause -> "Nothing proves that this member's data is unusable, so replacing it may not help. " + cause)
+                .map(cause ->
+                        "Nothing proves that this member's data is unusable, so replacing it may not help. " + cause)
                 .orElse(uniqueWrites.evidence());
         GateView gate = LossGate.check(isRedundant() ? List.of() : List.of(member.name()), evidence, request);
-        return Gate.failed(otherGates).stream().filter(other -> !gate.passed()).findFirst().flatMap(other -> GateId.find(other.name())).map(gate::withCause).orElse(gate);
+        return Gate.failed(otherGates).stream()
+                .filter(other -> !gate.passed())
+                .findFirst()
+                .flatMap(other -> GateId.find(other.name()))
+                .map(gate::withCause)
+                .orElse(gate);
     }
 }

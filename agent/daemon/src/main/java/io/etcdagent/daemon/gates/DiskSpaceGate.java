@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.Member;
@@ -23,7 +23,6 @@ import java.util.Set;
  */
 public final class DiskSpaceGate {
 
-    
     private static final String FREE_SPACE_REMEDY = "Free up disk space or grow the file system.";
 
     private DiskSpaceGate() {}

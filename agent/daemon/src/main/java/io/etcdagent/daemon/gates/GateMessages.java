@@ -14,7 +14,6 @@ final class GateMessages {
     static final NextStep CHECK_CONFIG = new NextStep("To check the configuration", "etcd-agent --check-config");
     static final NextStep SHOW_ALARMS = new NextStep("To inspect the alarms", "etcd-agentctl alarms");
     static final NextStep SHOW_LOCK = new NextStep("To inspect the restart lock", "etcd-agentctl lock");
-    
 
     static final String ENDPOINT_STATUS_COMMAND = "etcdctl endpoint status --cluster -w table";
     static final NextStep AWAIT_ELECTION = new NextStep("Wait for the election, then run", ENDPOINT_STATUS_COMMAND);

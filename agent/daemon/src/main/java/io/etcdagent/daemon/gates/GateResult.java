@@ -64,6 +64,7 @@ record GateResult(
                 nextSteps,
                 overridden,
                 overridden ? null : retry,
-                overridden || cause == null ? null : cause.wireName(), null);
+                overridden || cause == null ? null : cause.wireName(),
+                null);
     }
 }

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.assessment.DataContents;
-import io.etcdagent.daemon.cluster.Quorum;
-import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
@@ -10,10 +7,13 @@ import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.assessment.DataContents;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdVersion;
@@ -51,7 +51,6 @@ public final class JoinGates {
                             context.host().observation(), context.host().manualCommands())),
             hard(GateId.ETCD_BINARY, context -> etcdBinary(context.host())),
             hard(GateId.NOT_A_MEMBER, JoinGates::notAMember),
-            
             hard(GateId.MEMBER_IDENTIFIED, JoinGates::replacedMemberIdentified),
             soft(GateId.HOST_LOST, JoinGates::hostLost),
             hard(GateId.OTHERS_HEALTHY, JoinGates::othersHealthy),
@@ -75,7 +74,7 @@ public final class JoinGates {
 
     private static final NextStep LEAVE_FIRST = Steps.LEAVE.withPurpose("To move it to another cluster, first run");
 
-private JoinGates() {}
+    private JoinGates() {}
 
     /**
      * The state of this host, which does not depend on the target cluster.
@@ -91,21 +90,27 @@ private JoinGates() {}
             ManualCommands manualCommands) {
 
         /** Returns whether the local etcd serves in that cluster. Forks share their IDs, but not their member lists. */
-public boolean servesIn(ClusterView target) {
-ClusterView own = observation.cluster();
-return own.members().equals(target.members()) && own.localMember().filter(own::isServing).isPresent();
-}
+        public boolean servesIn(ClusterView target) {
+            ClusterView own = observation.cluster();
+            return own.members().equals(target.members())
+                    && own.localMember().filter(own::isServing).isPresent();
+        }
 
-/** Returns whether the agent has found that cluster beside its own one, or in its place. */
-public boolean hasDetected(ClusterView target) {
-return observation.cluster().otherClusters().stream().anyMatch(other -> target.members().equals(Optional.of(other.members())));
-}
+        /** Returns whether the agent has found that cluster beside its own one, or in its place. */
+        public boolean hasDetected(ClusterView target) {
+            return observation.cluster().otherClusters().stream()
+                    .anyMatch(other -> target.members().equals(Optional.of(other.members())));
+        }
 
-private boolean monitors(ClusterView target) {
-return observation.cluster().members().map(MemberList::clusterId).equals(target.members().map(MemberList::clusterId));
-}
+        private boolean monitors(ClusterView target) {
+            return observation
+                    .cluster()
+                    .members()
+                    .map(MemberList::clusterId)
+                    .equals(target.members().map(MemberList::clusterId));
+        }
 
-public boolean isEtcdDown() {
+        public boolean isEtcdDown() {
             return observation.unit().map(UnitState::isDown).orElse(false);
         }
     }
@@ -141,16 +146,15 @@ public boolean isEtcdDown() {
         }
     }
 
-    
-
     /**
      * Returns the member that the join replaces: the requested one or, by default, an entry with this host's peer URL
      * that never started, or that also has its name and is not serving.
      */
     public static Optional<Member> findReplaced(ClusterView cluster, Optional<String> replace, ConfiguredMember local) {
-MemberList list = cluster.members().orElseThrow();
+        MemberList list = cluster.members().orElseThrow();
         List<Member> matches = replace.map(list::findByNameOrId)
-                .orElseGet(() -> local.findIn(list).entry().stream().filter(member -> !cluster.isServing(member))
+                .orElseGet(() -> local.findIn(list).entry().stream()
+                        .filter(member -> !cluster.isServing(member))
                         .toList());
         return matches.size() == 1 ? Optional.of(matches.get(0)) : Optional.empty();
     }
@@ -201,7 +205,11 @@ MemberList list = cluster.members().orElseThrow();
 
     /** Returns the failed gate for a host that runs an active member of a multi-member cluster. */
     public static GateView servingMember(Member local, MemberList list) {
-        return fail("This host is member " + local.label() + " of cluster " + list.clusterId().hex() + ", which has other members.", LEAVE_FIRST).toView(GateId.NOT_A_MEMBER);
+        return fail(
+                        "This host is member " + local.label() + " of cluster "
+                                + list.clusterId().hex() + ", which has other members.",
+                        LEAVE_FIRST)
+                .toView(GateId.NOT_A_MEMBER);
     }
 
     private static NextStep onMemberHost(String command) {
@@ -223,7 +231,8 @@ MemberList list = cluster.members().orElseThrow();
      * can use the new settings.
      */
     private static GateResult previousSettings(HostState host) {
-        boolean unused = host.data().database().filter(DataContents.Database::unused).isPresent();
+        boolean unused =
+                host.data().database().filter(DataContents.Database::unused).isPresent();
         return fail(
                 "etcd is still running with its previous name, peer URLs or data directories. "
                         + (unused ? "It contains no client data." : "Clients may be using it."),
@@ -245,13 +254,21 @@ MemberList list = cluster.members().orElseThrow();
         if (host.servesIn(target)) {
             return fail("This host is already a member of this cluster.");
         }
-        boolean failing = host.observation().unit().filter(UnitState::isInRestartLoop).isPresent();
-        boolean obsolete = host.hasDetected(target) || host.observation().cluster().quorum() == Quorum.LOST
-                || (host.monitors(target) && host.data().owner().findOwner(target).isEmpty());
+        boolean failing =
+                host.observation().unit().filter(UnitState::isInRestartLoop).isPresent();
+        boolean obsolete = host.hasDetected(target)
+                || host.observation().cluster().quorum() == Quorum.LOST
+                || (host.monitors(target)
+                        && host.data().owner().findOwner(target).isEmpty());
         return host.isEtcdDown() || failing || obsolete || host.data().isStandalone()
                 ? pass("No cluster that is kept depends on this host's etcd.")
-                : fail("etcd is running, and may be a member of a cluster that has other members.", LEAVE_FIRST,
-                        new NextStep("If no cluster needs it, stop it, then retry the join", host.manualCommands().stop()).optional());
+                : fail(
+                        "etcd is running, and may be a member of a cluster that has other members.",
+                        LEAVE_FIRST,
+                        new NextStep(
+                                        "If no cluster needs it, stop it, then retry the join",
+                                        host.manualCommands().stop())
+                                .optional());
     }
 
     /** Passes if the member to replace is unambiguous, and is either a serving voter or safe to remove first. */
@@ -309,8 +326,8 @@ MemberList list = cluster.members().orElseThrow();
         }
         Member first = unhealthy.get(0);
         NextStep hostLostStep = context.replace().isEmpty() && unhealthy.size() == 1
-                ? Steps.replace(context.cluster(), first).withPurpose("To replace it with this host") : Steps.remove("If it is permanently lost", first.id())
-                        .on(Scope.HEALTHY_HOST);
+                ? Steps.replace(context.cluster(), first).withPurpose("To replace it with this host")
+                : Steps.remove("If it is permanently lost", first.id()).on(Scope.HEALTHY_HOST);
         return fail(
                         others.describeUnhealthyVoters(),
                         GateMessages.runOn(unhealthy, "etcd-agentctl diagnose"),
@@ -338,8 +355,9 @@ MemberList list = cluster.members().orElseThrow();
                         .isEmpty())
                 .findFirst();
         // A former member has no other way back, so it is added as a voter.
-boolean returning = context.host().hasDetected(context.cluster()) || context.host().monitors(context.cluster());
-if (oldVersion.isPresent() && !returning) {
+        boolean returning =
+                context.host().hasDetected(context.cluster()) || context.host().monitors(context.cluster());
+        if (oldVersion.isPresent() && !returning) {
             return fail(
                     "The cluster runs etcd " + oldVersion.get()
                             + ", which does not support learners, so a failed join could cause a loss of quorum.",

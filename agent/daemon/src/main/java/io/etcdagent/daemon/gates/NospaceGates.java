@@ -92,10 +92,9 @@ public final class NospaceGates {
      */
     private static GateResult allMembersHealthy(ClusterView cluster) {
         List<String> problems = new ArrayList<>();
-        
+
         for (Member member : cluster.members().orElseThrow().members()) {
             cluster.unavailableReason(member).ifPresent(problems::add);
-            
         }
         if (cluster.isListStale()) {
             problems.add("The member list is not confirmed by a quorum");

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.StopGates.StopContext;
@@ -71,15 +71,17 @@ public final class PeerUrlGates {
     }
 
     private static Gate<StopContext> adapt(Gate<StopContext> gate) {
-if (gate.id() == GateId.CLUSTER_REACHABLE) {
-// A split ends when the other hosts join, which they cannot while the only member has a wrong address.
-return Gate.hard(gate.id(), context -> {
-ClusterView cluster = context.observation().cluster();
-boolean alone = cluster.observations().size() == 1;
-return StopGates.clusterReachable(alone ? cluster.withOtherClusters(List.of()) : cluster);
-});
-}
-        return gate.id() == GateId.NO_OTHER_DISRUPTION ? Gate.hard(gate.id(), context -> RemovalGates.noOtherDisruption(context.record())) : gate;
+        if (gate.id() == GateId.CLUSTER_REACHABLE) {
+            // A split ends when the other hosts join, which they cannot while the only member has a wrong address.
+            return Gate.hard(gate.id(), context -> {
+                ClusterView cluster = context.observation().cluster();
+                boolean alone = cluster.observations().size() == 1;
+                return StopGates.clusterReachable(alone ? cluster.withOtherClusters(List.of()) : cluster);
+            });
+        }
+        return gate.id() == GateId.NO_OTHER_DISRUPTION
+                ? Gate.hard(gate.id(), context -> RemovalGates.noOtherDisruption(context.record()))
+                : gate;
     }
 
     private static GateResult peerUrl(ClusterView cluster, Optional<PeerSettings> settings) {
@@ -90,7 +92,8 @@ return StopGates.clusterReachable(alone ? cluster.withOtherClusters(List.of()) :
         if (local.learner()) {
             return fail(
                     local.label() + " is a learner, which some etcd versions would promote during the update.",
-                    Steps.LEAVE.withPurpose("Remove the learner"), Steps.join(cluster.servingVoters()).withPurpose("Then add this host with its new address"));
+                    Steps.LEAVE.withPurpose("Remove the learner"),
+                    Steps.join(cluster.servingVoters()).withPurpose("Then add this host with its new address"));
         }
         if (settings.isEmpty()) {
             return fail(

@@ -160,11 +160,7 @@ public final class RebuildGates {
      * @param error a sentence that explains why the file is unusable; empty if it is usable
      */
     public record DataSource(
-            String description,
-            long revision,
-            long index,
-            Set<String> memberIds,
-            Optional<String> error) {
+            String description, long revision, long index, Set<String> memberIds, Optional<String> error) {
 
         public static DataSource unreadable(String reason) {
             return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason));
@@ -231,7 +227,9 @@ public final class RebuildGates {
             if (runningVoters == context.quorum() && context.isLocalVoterNotReady()) {
                 return fail(
                         evidence,
-                        new NextStep("To rebuild anyway, retry after", context.manualCommands().stop())
+                        new NextStep(
+                                        "To rebuild anyway, retry after",
+                                        context.manualCommands().stop())
                                 .onlyIf(Condition.QUORUM_LOST));
             }
             return fail(evidence, "To rebuild anyway, first stop etcd on their hosts.");
@@ -251,8 +249,8 @@ public final class RebuildGates {
         Optional<String> corruption = context.corruption();
         if (corruption.isPresent()) {
             return fail(
-                    "The data is corrupt: " + corruption.get() + ".",
-                    "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.")
+                            "The data is corrupt: " + corruption.get() + ".",
+                            "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.")
                     .withRetry(RetryOption.override(GateId.INTACT_DATA));
         }
         if (!context.source().isReadable()) {

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
@@ -10,13 +9,14 @@ import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.assessment.ConfiguredMember.Membership;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.assessment.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -37,8 +37,6 @@ import java.util.stream.Collectors;
 /** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
 
-    
-
     private static final String RELOAD_SETTINGS_COMMAND = "systemctl restart etcd-agent";
 
     /** The gates in display order. */
@@ -48,9 +46,7 @@ public final class RecoverGates {
             hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configuredMember(), context.cluster())),
             hard(GateId.MEMBER_DEAD, context -> context.evaluateOthers(others -> memberDead(others, context))),
             hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluateOthers(RecoverGates::quorumAfterStop)),
-            soft(
-                    GateId.NO_ALARM,
-                    context -> StopGates.noAlarm(context.cluster(), Set.of())),
+            soft(GateId.NO_ALARM, context -> StopGates.noAlarm(context.cluster(), Set.of())),
             hard(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(RecoverGates::noLearnerJoining)),
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> StopGates.noOtherDisruption(context.record())),
@@ -74,7 +70,7 @@ public final class RecoverGates {
             Optional<ConfiguredMember> configuredMember,
             JoinSupport joinSupport,
             DataState data,
-            
+
             ManualCommands manualCommands) {
 
         private ClusterView cluster() {
@@ -145,8 +141,6 @@ public final class RecoverGates {
         record Immovable(String reason, String remedy) implements DataState {}
     }
 
-    
-
     /** Passes if the member list can be trusted. The local member need not be alive or listed. */
     private static GateResult clusterReachable(RecoverContext context) {
         ClusterView cluster = context.cluster();
@@ -189,7 +183,9 @@ public final class RecoverGates {
         ClusterView cluster = context.cluster();
         String label = others.local().map(Member::label).orElse("The local member");
         if (others.local().filter(cluster::isServing).isPresent()) {
-            return fail(label + " is serving requests.", new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop").optional());
+            return fail(
+                    label + " is serving requests.",
+                    new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop").optional());
         }
         Optional<MemberObservation> probe = others.local().map(Member::id).flatMap(cluster::observation);
         if (probe.filter(MemberObservation::rejectsAgent).isPresent()) {
@@ -197,13 +193,17 @@ public final class RecoverGates {
         }
         UnitState unit = context.observation().unit().orElse(null);
         if (unit == null) {
-            return StopGates.unitState(context.observation(), context.manualCommands()).withCause(GateId.UNIT_STATE);
+            return StopGates.unitState(context.observation(), context.manualCommands())
+                    .withCause(GateId.UNIT_STATE);
         }
         if (!unit.isDown() && !unit.isAutoRestarting()) {
             return pass(label + " is running but is not serving requests. It would be stopped.");
         }
         return probe.filter(member -> member.liveness() == Liveness.ALIVE).isPresent()
-                ? fail("The unit is down, but a process is listening on the address of " + label + ".", "The member may be running outside its unit or on another host.", new NextStep("To find a local process", "ss -ltnp"))
+                ? fail(
+                        "The unit is down, but a process is listening on the address of " + label + ".",
+                        "The member may be running outside its unit or on another host.",
+                        new NextStep("To find a local process", "ss -ltnp"))
                 : pass(label + " is not responding, and its unit state is " + unit.describe() + ".");
     }
 
@@ -214,19 +214,18 @@ public final class RecoverGates {
      */
     private static GateResult quorumAfterStop(OtherMembers others) {
         List<Member> voters = others.voters();
-        if (others.hasQuorum()) { return pass(others.describeQuorum()); }
+        if (others.hasQuorum()) {
+            return pass(others.describeQuorum());
+        }
         if (voters.isEmpty()) {
-            return fail(
-                    "This member is the only voter, so there is no other copy of the data to recover from.");
+            return fail("This member is the only voter, so there is no other copy of the data to recover from.");
         }
         if (voters.size() < others.memberList().quorum()) {
-            return fail(
-                    "The cluster has two voters. " + labels(voters)
-                            + " alone is not a quorum and cannot remove or add a member.");
+            return fail("The cluster has two voters. " + labels(voters)
+                    + " alone is not a quorum and cannot remove or add a member.");
         }
         return others.checkLostWrites()
-                .orElseGet(() -> fail(
-                        others.describeQuorum() + " " + others.describeUnhealthyVoters()));
+                .orElseGet(() -> fail(others.describeQuorum() + " " + others.describeUnhealthyVoters()));
     }
 
     /**
@@ -340,10 +339,12 @@ public final class RecoverGates {
             return fail("Cannot determine the free space of the data directory.", checkSpace)
                     .withCause(GateId.DATA_DIRECTORY);
         }
-        String evidence =
-                "The new data needs " + FileSize.format(space.requiredBytes()) + " in addition to the old data ("
-                        + FileSize.format(space.freeBytes()) + " free).";
-if (space.snapshotRequiredBytes() > 0) { evidence += " The snapshot needs " + FileSize.format(space.snapshotRequiredBytes()) + " (" + FileSize.format(space.snapshotFreeBytes()) + " free)."; }
+        String evidence = "The new data needs " + FileSize.format(space.requiredBytes())
+                + " in addition to the old data (" + FileSize.format(space.freeBytes()) + " free).";
+        if (space.snapshotRequiredBytes() > 0) {
+            evidence += " The snapshot needs " + FileSize.format(space.snapshotRequiredBytes()) + " ("
+                    + FileSize.format(space.snapshotFreeBytes()) + " free).";
+        }
         return space.freeBytes() >= space.requiredBytes() && space.snapshotFreeBytes() >= space.snapshotRequiredBytes()
                 ? pass(evidence)
                 : fail(

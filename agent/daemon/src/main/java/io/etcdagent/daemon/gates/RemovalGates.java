@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
@@ -91,7 +91,8 @@ public final class RemovalGates {
 
     private static GateResult clusterReachable(RemovalContext context) {
         ClusterView cluster = context.cluster();
-        return cluster.describeOtherClusters().map(conflict -> fail(conflict))
+        return cluster.describeOtherClusters()
+                .map(conflict -> fail(conflict))
                 .or(() -> StopGates.checkMemberList(cluster))
                 .orElseGet(() -> pass(
                         "Cluster " + cluster.members().orElseThrow().clusterId().hex() + " has a quorum."));
@@ -114,9 +115,7 @@ public final class RemovalGates {
     private static GateResult remoteMemberIdentified(RemovalContext context) {
         Optional<Member> member = findMember(context.cluster(), context.nameOrId());
         return member.isPresent() && member.equals(context.cluster().localMember())
-                ? fail(
-                        member.get().label() + " is the local member.",
-                        Steps.LEAVE.withPurpose("To remove it"))
+                ? fail(member.get().label() + " is the local member.", Steps.LEAVE.withPurpose("To remove it"))
                 : memberIdentified(context);
     }
 
@@ -134,14 +133,10 @@ public final class RemovalGates {
         if (cluster.status(member.id()).isEmpty()) {
             return fail(
                     "A process is listening at the address of " + member.label() + ".",
-                    Steps.LEAVE.withPurpose("If it is that member")
-                            .on(member.hostName()),
+                    Steps.LEAVE.withPurpose("If it is that member").on(member.hostName()),
                     stopEtcd);
         }
-        return fail(
-                        member.label() + " is running.",
-                        Steps.LEAVE.withPurpose("").on(member.hostName()),
-                        stopEtcd)
+        return fail(member.label() + " is running.", Steps.LEAVE.withPurpose("").on(member.hostName()), stopEtcd)
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
 
@@ -182,7 +177,8 @@ public final class RemovalGates {
         Member member = others.local().orElseThrow();
         if (others.voters().isEmpty()) {
             return fail(
-                    member.label() + " is the last voter, so its removal would destroy the cluster.", "Add another member first.");
+                    member.label() + " is the last voter, so its removal would destroy the cluster.",
+                    "Add another member first.");
         }
         OtherMembers remaining =
                 new OtherMembers(others.memberList().without(member.id()), Optional.empty(), others.cluster());

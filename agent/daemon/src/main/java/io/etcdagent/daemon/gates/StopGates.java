@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.cluster.Quorum;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_CATCH_UP;
@@ -17,6 +16,7 @@ import static io.etcdagent.daemon.gates.GateResult.pass;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.etcd.Member;
@@ -46,10 +46,7 @@ public final class StopGates {
     /** The gates in display order. */
     public static final List<Gate<StopContext>> GATES = List.of(
             hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.manualCommands())),
-            hard(
-                    GateId.CLUSTER_REACHABLE,
-                    context -> clusterReachable(
-                            context.cluster())),
+            hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
             hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
             hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersHealthy)),
             hard(
@@ -164,7 +161,8 @@ public final class StopGates {
      * Passes if the member list can be trusted and contains the local member, and all responses are from one cluster.
      */
     static GateResult clusterReachable(ClusterView cluster) {
-        Optional<GateResult> failure = cluster.describeOtherClusters().map(conflict -> fail(conflict))
+        Optional<GateResult> failure = cluster.describeOtherClusters()
+                .map(conflict -> fail(conflict))
                 .or(() -> checkClientTls(cluster))
                 .or(() -> checkMemberList(cluster));
         if (failure.isPresent()) {
@@ -172,14 +170,12 @@ public final class StopGates {
         }
         MemberList list = cluster.members().orElseThrow();
         if (cluster.localId().isEmpty()) {
-            return fail(
-                    "The local etcd has not responded yet, so its member ID is unknown.");
+            return fail("The local etcd has not responded yet, so its member ID is unknown.");
         }
         Optional<Member> local = cluster.localMember();
         if (local.isEmpty()) {
-            return fail(
-                    "The local member " + cluster.localId().get().hex() + " is not in the member list of cluster "
-                            + list.clusterId().hex() + ": " + labels(list.members()) + ".");
+            return fail("The local member " + cluster.localId().get().hex() + " is not in the member list of cluster "
+                    + list.clusterId().hex() + ": " + labels(list.members()) + ".");
         }
         List<MemberStatus> statuses = cluster.statuses().toList();
         if (statuses.isEmpty()) {
@@ -220,13 +216,13 @@ public final class StopGates {
             return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe()));
         }
         if (cluster.members().isEmpty()) {
-            return Optional.of(fail(
-                    "Cannot read the member list from any member, and there is no cached copy."));
+            return Optional.of(fail("Cannot read the member list from any member, and there is no cached copy."));
         }
         if (cluster.isListStale()) {
-            return Optional.of(fail(
-                    (cluster.quorum() == Quorum.SERVING ? "The members disagree." : cluster.quorum().describe()) + " The member list was last confirmed "
-                            + cluster.listAge().toSeconds() + " s ago."));
+            return Optional.of(fail((cluster.quorum() == Quorum.SERVING
+                            ? "The members disagree."
+                            : cluster.quorum().describe())
+                    + " The member list was last confirmed " + cluster.listAge().toSeconds() + " s ago."));
         }
         return cluster.dataLoss()
                 .describeUnsupportedKey()
@@ -240,8 +236,7 @@ public final class StopGates {
                 members.stream().filter(member -> !member.isStarted()).toList();
         return unstartedMembers.isEmpty()
                 ? pass("All " + members.size() + " members have joined.")
-                : fail(
-                                "Added but never started: " + labels(unstartedMembers) + ".")
+                : fail("Added but never started: " + labels(unstartedMembers) + ".")
                         .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
@@ -310,9 +305,8 @@ public final class StopGates {
         if (joiningMembers.isEmpty()) {
             return pass("No other member is joining.");
         }
-        
-        return fail(
-                        "Members that have not finished joining: " + labels(joiningMembers) + ".")
+
+        return fail("Members that have not finished joining: " + labels(joiningMembers) + ".")
                 // If a disruption record exists, an agent is adding the member and the operator must not intervene.
                 .withCause(GateId.NO_OTHER_DISRUPTION);
     }
@@ -395,8 +389,7 @@ public final class StopGates {
             return pass("The quorum does not depend on the flapping voters: " + labels(flapping) + ".");
         }
         Member member = flapping.get(0);
-        return fail(
-                cluster.connectivity().describeFlapping( member).orElseThrow() + " The quorum would depend on it.");
+        return fail(cluster.connectivity().describeFlapping(member).orElseThrow() + " The quorum would depend on it.");
     }
 
     /** Passes if no other member is down for maintenance. */
@@ -415,13 +408,9 @@ public final class StopGates {
         }
         if (record instanceof RecordState.OwnedByOther other) {
             // If the cluster is split, the owner may belong to the other cluster and cannot remove this record.
-            return fail(
-                            other.description() + ".")
-                    .withCause(GateId.CLUSTER_REACHABLE);
+            return fail(other.description() + ".").withCause(GateId.CLUSTER_REACHABLE);
         }
-        return fail(
-                        "Cannot read the disruption record: " + ((RecordState.Unknown) record).reason() + ".",
-                        SHOW_LOCK)
+        return fail("Cannot read the disruption record: " + ((RecordState.Unknown) record).reason() + ".", SHOW_LOCK)
                 .withCause(GateId.CLUSTER_REACHABLE);
     }
 
@@ -449,9 +438,7 @@ public final class StopGates {
                     "A new operation would wait for the lock.",
                     SHOW_LOCK);
         }
-        return fail(
-                        "Cannot read the restart lock: " + ((LockState.Unknown) lock).reason() + ".",
-                        SHOW_LOCK)
+        return fail("Cannot read the restart lock: " + ((LockState.Unknown) lock).reason() + ".", SHOW_LOCK)
                 .withCause(GateId.CLUSTER_REACHABLE);
     }
 

@@ -459,7 +459,8 @@ final class CrashRecovery {
         try {
             procedures.getResumable(replacement.kind()).cleanUp(replacement);
             return new PendingWork.Cleanup(Notice.of(name + " had no effect and was cleaned up."), /* done= */ true);
-        } catch (CoordinationException | OperationStoreException | UnitException e) { Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet: " + e.getMessage());
+        } catch (CoordinationException | OperationStoreException | UnitException e) {
+            Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet: " + e.getMessage());
             // If a previous stop keeps the member down, a start request must be accepted, because the quorum may depend
             // on this member.
             return replacement.keepsMemberDown()

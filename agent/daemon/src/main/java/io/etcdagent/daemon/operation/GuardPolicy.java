@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;

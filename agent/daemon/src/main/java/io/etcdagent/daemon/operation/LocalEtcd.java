@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -26,7 +26,7 @@ public final class LocalEtcd {
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Function<HealthObservation, Assessment> assessor;
-private final Function<Intent, List<NextStep>> planner;
+    private final Function<Intent, List<NextStep>> planner;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
 
@@ -37,7 +37,8 @@ private final Function<Intent, List<NextStep>> planner;
             Supplier<List<URI>> listenUrls,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
-            Function<HealthObservation, Assessment> assessor, Function<Intent, List<NextStep>> planner,
+            Function<HealthObservation, Assessment> assessor,
+            Function<Intent, List<NextStep>> planner,
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node) {
         this.unit = unit;
@@ -47,7 +48,7 @@ private final Function<Intent, List<NextStep>> planner;
         this.preflight = preflight;
         this.pendingRestart = pendingRestart;
         this.assessor = assessor;
-this.planner = planner;
+        this.planner = planner;
         this.configuredMember = configuredMember;
         this.node = node;
     }

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import java.util.Optional;
 
 /** The identity of this node: its cluster, its member and its host. */

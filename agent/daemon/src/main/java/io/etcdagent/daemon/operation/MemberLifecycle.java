@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.PortState;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;

@@ -5,7 +5,6 @@ import io.etcdagent.protocol.NextStep;
 /** The next steps that several results and refusals share. */
 final class NextCommands {
 
-    
     static final NextStep RELEASE_REBOOT_LOCK =
             new NextStep("To cancel the reboot", "etcd-agentctl reboot-lock release");
     static final NextStep STATUS = new NextStep("To check the progress", "etcd-agentctl status");

@@ -145,8 +145,8 @@ public record OperationCheckpoint(
     }
 
     public OperationCheckpoint withOldDataRedundant(boolean redundant) {
- return copy(builder -> builder.oldDataRedundant = redundant);
-}
+        return copy(builder -> builder.oldDataRedundant = redundant);
+    }
 
     OperationCheckpoint withPrevious(@Nullable OperationCheckpoint unfinished) {
         return copy(builder -> builder.previous = unfinished);

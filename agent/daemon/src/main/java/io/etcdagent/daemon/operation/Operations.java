@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.assessment.Assessment.Intent;
-import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.UnitHistory.BootIdSource;
 import io.etcdagent.daemon.coordination.PhaseRules;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
@@ -439,9 +439,13 @@ public final class Operations implements AutoCloseable {
 
     /** Gives the plan to each failed gate that has no step of its own, so that a refusal agrees with the health report. */
     public List<GateView> withPlan(List<GateView> gates) {
-        List<NextStep> steps = Gate.failed(gates).isEmpty() ? List.of() : localEtcd.nextSteps(pendingWork().intent());
+        List<NextStep> steps = Gate.failed(gates).isEmpty()
+                ? List.of()
+                : localEtcd.nextSteps(pendingWork().intent());
         return gates.stream()
-                .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null  ? gate : gate.withNext(steps))
+                .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null
+                        ? gate
+                        : gate.withNext(steps))
                 .toList();
     }
 
@@ -451,7 +455,8 @@ public final class Operations implements AutoCloseable {
             return result;
         }
         return Gate.failed(result.gates()).isEmpty()
-                ? result.withNotice(result.notice().withNext(localEtcd.nextSteps(pendingWork().intent())))
+                ? result.withNotice(result.notice()
+                        .withNext(localEtcd.nextSteps(pendingWork().intent())))
                 : result.withGates(withPlan(result.gates()));
     }
 

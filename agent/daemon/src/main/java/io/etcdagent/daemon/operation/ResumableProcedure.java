@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.unit.UnitException;
 import java.util.Optional;
 
 /**

@@ -130,16 +130,14 @@ final class DataCheck {
                         volumes.forgetStep()));
     }
 
-    private static PreflightFinding startBlocked(
-            DataDirectory data, String reason) {
+    private static PreflightFinding startBlocked(DataDirectory data, String reason) {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
                 "The directory " + data.inhibitorPath() + " prevents etcd from starting. " + reason,
                 List.of(NextStep.diagnose()));
     }
 
-    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal)
-            throws IOException {
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal) throws IOException {
         Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
         if (hasWal(expectedWal)) {
             if (!expectedWal.equals(lastKnownWal.orElse(null))) {
@@ -191,10 +189,9 @@ final class DataCheck {
         return cluster.members().stream().flatMap(list -> list.members().stream());
     }
 
-    private static PreflightFinding noData(
-            NextStart nextStart, Path directory, Optional<Path> runningWal) throws IOException {
-        String message = "There is no data in " + directory
-                + ", so etcd could bootstrap an empty cluster.";
+    private static PreflightFinding noData(NextStart nextStart, Path directory, Optional<Path> runningWal)
+            throws IOException {
+        String message = "There is no data in " + directory + ", so etcd could bootstrap an empty cluster.";
         if (runningWal.isPresent() && hasWal(runningWal.get())) {
             return new PreflightFinding(
                     Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", MOVED_DATA_REMEDY);
@@ -211,22 +208,22 @@ final class DataCheck {
      * clients. With another member's data, that member could vote twice.
      */
     private static List<PreflightFinding> checkOwner(DataDirectory data, NextStart nextStart, ClusterView cluster) {
-Path directory = data.walPath();
-// Without readable metadata, etcd exits harmlessly.
-LocalData local = LocalData.read(directory);
-if (local.isForeignTo(cluster)) {
+        Path directory = data.walPath();
+        // Without readable metadata, etcd exits harmlessly.
+        LocalData local = LocalData.read(directory);
+        if (local.isForeignTo(cluster)) {
             return List.of(new PreflightFinding(
                     Kind.WRONG_DATA,
-                    "The data in " + directory + " belongs to cluster " + local.cluster().orElseThrow().hex()
-                            + ", but this node belongs to cluster " + cluster.members().orElseThrow().clusterId().hex() + ".",
-                    
-                            "Check data-dir and the mounted disk"));
+                    "The data in " + directory + " belongs to cluster "
+                            + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "
+                            + cluster.members().orElseThrow().clusterId().hex() + ".",
+                    "Check data-dir and the mounted disk"));
         }
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();
         Member owner = local.findOwner(cluster).orElse(null);
-boolean localIdDiffers = !cluster.localId().map(local::belongsTo).orElse(true);
-return owner != null && owner.peerUrls().stream().noneMatch(urls::contains) && localIdDiffers
+        boolean localIdDiffers = !cluster.localId().map(local::belongsTo).orElse(true);
+        return owner != null && owner.peerUrls().stream().noneMatch(urls::contains) && localIdDiffers
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + owner.label() + ".",

@@ -342,7 +342,9 @@ public final class HostPreflight implements Preflight {
     private static Optional<EtcdVersion> clusterVersion(NextStart nextStart, ClusterView cluster) {
         return DataCheck.storedClusterVersion(nextStart.settings())
                 // The data of another cluster is moved aside before this node joins.
-                .filter(stored -> !LocalData.read(nextStart.settings().walDirectory().value()).isForeignTo(cluster))
+                .filter(stored -> !LocalData.read(
+                                nextStart.settings().walDirectory().value())
+                        .isForeignTo(cluster))
                 // A new cluster reports 3.0 until its members have agreed on a version.
                 .filter(stored -> stored.minor() > 0)
                 .or(() -> cluster.statuses()

@@ -216,7 +216,8 @@ public final class HostChecks {
                 steps,
                 false,
                 null,
-                null, null);
+                null,
+                null);
     }
 
     /** Checks this host if there is a new request, and writes the result. */

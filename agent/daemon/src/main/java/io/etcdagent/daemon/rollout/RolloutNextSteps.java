@@ -67,7 +67,8 @@ final class RolloutNextSteps {
                         sanitizeSteps(gate.next()),
                         gate.overridden(),
                         /* retryWith= */ null,
-                        gate.causedBy(), null))
+                        gate.causedBy(),
+                        null))
                 .toList();
     }
 

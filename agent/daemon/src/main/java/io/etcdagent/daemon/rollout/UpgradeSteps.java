@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.rollout;
 
-import io.etcdagent.daemon.rollout.Rollout.Authorization;
 import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.ClusterView;
@@ -49,8 +48,7 @@ public final class UpgradeSteps {
 
     private static final Duration BACKUP_TIMEOUT = Duration.ofHours(1);
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
-    private static final NextStep START_IF_DOWN =
-            Steps.START.withPurpose("If etcd is still down afterward");
+    private static final NextStep START_IF_DOWN = Steps.START.withPurpose("If etcd is still down afterward");
 
     /** A deadline that is reset whenever an upgrade is started or resumed. */
     private record Wait(Rollout.@Nullable Authorization authorization, Deadline deadline) {}

@@ -52,8 +52,6 @@ public final class DataDirectory {
     private static final Pattern ANY_NAME = Pattern.compile(".*");
     private static final int MAX_REASON_BYTES = 1024;
 
-    
-
     private final Path directory;
     private final Path wal;
     private final MountTable mounts;

@@ -108,7 +108,8 @@ public final class FakeAgentApi
                 this,
                 this,
                 this,
-                (requestedBy, reason, acceptLoss) -> AcceptedRollback.of("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
+                (requestedBy, reason, acceptLoss) ->
+                        AcceptedRollback.of("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
                 (request, requestedBy) ->
                         new GuardResponse(GuardResponse.Decision.WAIT, Notice.of("The job is waiting.")),
                 () -> Samples.BACKUPS,

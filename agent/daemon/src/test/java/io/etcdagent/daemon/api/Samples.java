@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AgentsView.AgentView;
@@ -31,6 +30,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -83,7 +83,11 @@ public final class Samples {
                     "Do not restart the member.",
                     RecoveryAdvice.RECOMMENDED)),
             List.of(new RuledOutView("rolled-back", LOG_LINE, "There is no data.")),
-            List.of(LOG_LINE), List.of(), TIME, RepairAction.RECOVER, List.of(NextStep.diagnose()));
+            List.of(LOG_LINE),
+            List.of(),
+            TIME,
+            RepairAction.RECOVER,
+            List.of(NextStep.diagnose()));
     public static final String METRICS = "# HELP up Test metric.\n# TYPE up gauge\nup 1\n";
     static final MembersView MEMBERS = new MembersView("cdf818194e3a8c32", List.of(), false, 7);
 

@@ -153,8 +153,7 @@ class HealthReporterTest {
                 report.node().reasons().stream().anyMatch(reason -> reason.startsWith(M1 + " ")),
                 report.node()::toString);
         assertTrue(
-                report.cluster().reasons().stream()
-                        .anyMatch(line -> line.contains(testCase.reason())),
+                report.cluster().reasons().stream().anyMatch(line -> line.contains(testCase.reason())),
                 report::toString);
     }
 
@@ -288,7 +287,6 @@ class HealthReporterTest {
         assertEquals(DEGRADED, report.cluster().verdict());
         assertEquals(id(1).hex(), report.node().memberId());
         assertEquals(clusterId, report.cluster().id());
-        
     }
 
     @Test

@@ -28,7 +28,7 @@ class OtherClusterDetectorTest {
             ClusterFixture.member(2, "m2", false).clientUrls().get(0);
 
     @Test
-void annotate_forkWithSameClusterId_detectsSplit() {
+    void annotate_forkWithSameClusterId_detectsSplit() {
         ClusterFixture fixture = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
         MemberList fullList = fixture.cluster().members().orElseThrow();
         MemberList fork = new MemberList(ClusterFixture.CLUSTER_ID, List.of(ClusterFixture.member(2, "m2", false)));
@@ -91,8 +91,7 @@ void annotate_forkWithSameClusterId_detectsSplit() {
 
         assertEquals(
                 Optional.of(other),
-                otherClusters.annotate(fixture.cluster()).successor()
-                        .map(OtherCluster::members));
+                otherClusters.annotate(fixture.cluster()).successor().map(OtherCluster::members));
     }
 
     @Test
@@ -145,7 +144,8 @@ void annotate_forkWithSameClusterId_detectsSplit() {
                 connections,
                 List.of(),
                 fixture::cluster,
-                members -> {}, members -> fixture.cluster(),
+                members -> {},
+                members -> fixture.cluster(),
                 new FakeTime(System::nanoTime));
     }
 }

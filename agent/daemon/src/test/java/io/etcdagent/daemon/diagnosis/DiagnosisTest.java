@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.assessment.UniqueWrites;
-import io.etcdagent.protocol.RepairAction;
-import io.etcdagent.daemon.cluster.Quorum;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.crashLooping;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.disk;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.diskWithoutData;
@@ -45,7 +42,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -61,6 +60,7 @@ import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.RepairAction;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -335,18 +335,30 @@ final class DiagnosisTest {
     @Test
     void diagnose_unreachableMembers_doNotProveQuorumLoss() {
         for (Liveness liveness : List.of(Liveness.ALIVE, Liveness.UNKNOWN)) {
-            EvidenceFixture fixture = healthy().withLog(TIMED_OUT_LINE).cluster(cluster -> cluster.unreachable(1, liveness).unreachable(2, liveness).unreachable(3));
+            EvidenceFixture fixture = healthy()
+                    .withLog(TIMED_OUT_LINE)
+                    .cluster(cluster -> cluster.unreachable(1, liveness)
+                            .unreachable(2, liveness)
+                            .unreachable(3));
             assertEquals(Quorum.UNREACHABLE, fixture.assess().quorum());
-            assertEquals(RepairAction.DIAGNOSE, assertFindings(List.of(NO_QUORUM), fixture).action());
+            assertEquals(
+                    RepairAction.DIAGNOSE,
+                    assertFindings(List.of(NO_QUORUM), fixture).action());
         }
-        assertEquals(Quorum.UNREACHABLE, healthy().cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3)).assess().quorum());
+        assertEquals(
+                Quorum.UNREACHABLE,
+                healthy()
+                        .cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3))
+                        .assess()
+                        .quorum());
     }
 
     @Test
     void diagnose_agentCannotAsk_saysWhatToConfigure() {
         for (Consumer<ClusterFixture> obstacle : List.<Consumer<ClusterFixture>>of(
                 cluster -> cluster.noMemberList().local(Optional.empty()),
-                cluster -> IntStream.rangeClosed(1, 3).forEach(member -> cluster.tlsFails(member, TlsFailure.CLIENT_REJECTED)))) {
+                cluster -> IntStream.rangeClosed(1, 3)
+                        .forEach(member -> cluster.tlsFails(member, TlsFailure.CLIENT_REJECTED)))) {
             DiagnosisReport diagnosis = Diagnosis.of(healthy().cluster(obstacle).evidence());
             assertTrue(cause(diagnosis).is(QUORUM_UNKNOWN), diagnosis::toString);
             assertEquals("etcd-agent --check-config", diagnosis.next().get(0).command());
@@ -596,9 +608,7 @@ final class DiagnosisTest {
         EvidenceFixture removed = crashLooping(3, 0).cluster(cluster -> cluster.removed(1));
 
         assertFindings(
-                List.of(REMOVED),
-                RecoveryAdvice.OPERATOR_DECISION,
-                removed.uniqueWrites(UniqueWrites.Level.POSSIBLE));
+                List.of(REMOVED), RecoveryAdvice.OPERATOR_DECISION, removed.uniqueWrites(UniqueWrites.Level.POSSIBLE));
         assertRecoverable(List.of(REMOVED), removed.uniqueWrites(UniqueWrites.Level.NONE));
     }
 
@@ -633,8 +643,7 @@ final class DiagnosisTest {
                         .walEndingAt(ROLLED_BACK_INDEX)
                         .withLog(ROLLED_BACK_LINE));
 
-        assertInOrder(
-                cause(diagnosis).nextSteps().toString(), "etcd-agentctl diagnose", "etcd-agentctl rebuild");
+        assertInOrder(cause(diagnosis).nextSteps().toString(), "etcd-agentctl diagnose", "etcd-agentctl rebuild");
     }
 
     @Test
@@ -696,8 +705,7 @@ final class DiagnosisTest {
     void diagnose_otherClusterAtEndpoint_isReported() {
         EvidenceFixture strayMember =
                 healthy().cluster(cluster -> cluster.servedBy(ClusterFixture.id(9), new ClusterId(5)));
-        assertTrue(
-                steps(assertFindings(List.of(STRAY_MEMBER), strayMember)).contains("etcd-agentctl join"));
+        assertTrue(steps(assertFindings(List.of(STRAY_MEMBER), strayMember)).contains("etcd-agentctl join"));
 
         // If the recorded cluster has no quorum, the local data may be the only usable copy.
         DiagnosisReport diagnosis =

@@ -146,7 +146,6 @@ final class DiskReaderTest {
         return new Diagnostics(
                         evidence.node(),
                         new FakeUnit(),
-                        
                         () -> Optional.of(member(directory)),
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
@@ -198,7 +197,9 @@ final class DiskReaderTest {
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         Files.write(segment, new byte[0]);
         assertTrue(read(directory).data().isAbsent());
-assertEquals(RecoveryAdvice.RECOMMENDED, diagnoseStoppedMember(LAST_INDEX).findings().get(0).recovery());
+        assertEquals(
+                RecoveryAdvice.RECOMMENDED,
+                diagnoseStoppedMember(LAST_INDEX).findings().get(0).recovery());
     }
 
     /** Simulates a torn write, in which only the first sectors reached the disk. */
@@ -233,7 +234,7 @@ assertEquals(RecoveryAdvice.RECOMMENDED, diagnoseStoppedMember(LAST_INDEX).findi
     }
 
     @Test
-void read_databaseCheckTimeout_isNotCached() throws IOException {
+    void read_databaseCheckTimeout_isNotCached() throws IOException {
         writeWal();
         Files.write(
                 directory.resolve("member/snap/db"),
@@ -280,7 +281,6 @@ void read_databaseCheckTimeout_isNotCached() throws IOException {
         return new Diagnostics(
                         evidence.node(),
                         unit,
-                        
                         () -> Optional.of(member),
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),

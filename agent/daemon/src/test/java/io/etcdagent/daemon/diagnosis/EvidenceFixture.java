@@ -1,11 +1,9 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.assessment.LocalData;
-import io.etcdagent.daemon.assessment.UniqueWrites;
-import io.etcdagent.daemon.preflight.PreflightFinding;
-import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
+import io.etcdagent.daemon.assessment.LocalData;
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
@@ -17,6 +15,8 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitException;
@@ -42,7 +42,7 @@ public final class EvidenceFixture {
 
     static final Instant NOW = Instant.parse("2026-11-27T03:00:00Z");
     static final LocalData PRESENT = new LocalData(LocalData.State.PRESENT, Optional.empty(), Optional.empty());
-static final Path DATA = Path.of("/var/lib/etcd");
+    static final Path DATA = Path.of("/var/lib/etcd");
     private static final long AMPLE_FREE_BYTES = 50_000_000_000L;
 
     private final ClusterFixture cluster;
@@ -61,7 +61,7 @@ static final Path DATA = Path.of("/var/lib/etcd");
             "initial-advertise-peer-urls",
             ClusterFixture.peerUrl(1).toString()));
     private UniqueWrites uniqueWrites = UniqueWrites.NONE;
-private Intent intent = Intent.NONE;
+    private Intent intent = Intent.NONE;
     private PreflightReport preflight = PreflightReport.PASSED;
     private List<String> currentLog = List.of();
     private List<String> previousLog = List.of();
@@ -107,7 +107,8 @@ private Intent intent = Intent.NONE;
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.empty(),
-                Optional.empty(), segments > 0 ? PRESENT : LocalData.NONE);
+                Optional.empty(),
+                segments > 0 ? PRESENT : LocalData.NONE);
     }
 
     static DiskEvidence diskWithoutData(DirectoryState state) {
@@ -155,10 +156,14 @@ private Intent intent = Intent.NONE;
                 Optional.of(wal),
                 Optional.empty(),
                 OptionalLong.empty(),
-                Optional.empty(), lastIndex > 0 ? PRESENT : LocalData.NONE));
+                Optional.empty(),
+                lastIndex > 0 ? PRESENT : LocalData.NONE));
     }
 
-EvidenceFixture uniqueWrites(UniqueWrites.Level level) { uniqueWrites = new UniqueWrites(level, "Evidence."); return this; }
+    EvidenceFixture uniqueWrites(UniqueWrites.Level level) {
+        uniqueWrites = new UniqueWrites(level, "Evidence.");
+        return this;
+    }
 
     EvidenceFixture diskUnknown() {
         disk = Optional.empty();
@@ -183,7 +188,7 @@ EvidenceFixture uniqueWrites(UniqueWrites.Level level) { uniqueWrites = new Uniq
     }
 
     EvidenceFixture restarting() {
-intent = Intent.KEEP_RUNNING;
+        intent = Intent.KEEP_RUNNING;
         lastOperation = Optional.of(new LastOperation(
                 "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.of("run")));
         return this;

@@ -1,8 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.assessment.UniqueWrites;
-import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
+import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
@@ -14,6 +13,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -187,15 +187,22 @@ final class FaultyCluster implements AutoCloseable {
     /** Diagnoses the faulty member. */
     DiagnosisReport diagnose() {
         HealthObservation observation = observe();
-return new Diagnostics(
+        return new Diagnostics(
                         identity,
                         faultyMember.unit(),
-                        
                         this::discoverMember,
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
                         () -> Marks.NONE)
-                .diagnose(observation, new Context(Intent.NONE, observation.cluster(), UniqueWrites.NONE, PreflightReport.PASSED, Optional.empty(), Optional.empty()));
+                .diagnose(
+                        observation,
+                        new Context(
+                                Intent.NONE,
+                                observation.cluster(),
+                                UniqueWrites.NONE,
+                                PreflightReport.PASSED,
+                                Optional.empty(),
+                                Optional.empty()));
     }
 
     private HealthObservation observe() {

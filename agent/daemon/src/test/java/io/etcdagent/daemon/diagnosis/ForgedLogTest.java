@@ -141,7 +141,8 @@ final class ForgedLogTest {
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.of(50),
-                Optional.empty(), EvidenceFixture.PRESENT);
+                Optional.empty(),
+                EvidenceFixture.PRESENT);
 
         DiagnosisReport report = assertCause(
                 DiagnosisId.DATABASE_BEHIND_SNAPSHOT,

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.protocol.RepairAction;
-import static org.junit.jupiter.api.Assertions.assertTrue;
-import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
-import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.RepairAction;
 import java.util.stream.Collectors;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -29,7 +29,8 @@ final class PreflightDiagnosisTest {
         "wiped, SETTINGS_REJECTED, wiped preflight, FIX_MANUALLY"
     })
     void diagnose_addsOnlyUnexplainedPreflightFindings(String state, Kind kind, String expected, RepairAction action) {
-        EvidenceFixture fixture = state.equals("healthy") ? EvidenceFixture.of(3)
+        EvidenceFixture fixture = state.equals("healthy")
+                ? EvidenceFixture.of(3)
                 : EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
         if (state.equals("wiped")) {
             fixture.disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY));
@@ -39,6 +40,8 @@ final class PreflightDiagnosisTest {
 
         assertEquals(expected, report.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
         assertEquals(action, report.action());
-        assertTrue(report.findings().stream().skip(1).allMatch(finding -> finding.nextSteps().isEmpty()));
+        assertTrue(report.findings().stream()
+                .skip(1)
+                .allMatch(finding -> finding.nextSteps().isEmpty()));
     }
 }

@@ -69,7 +69,7 @@ abstract class AbstractGatesTest {
         for (GateView result : results) {
             assertFalse(result.evidence().isBlank(), result.name());
             // A failure without a remedy of its own gets the plan, which RepairPlannerTest requires to have a step.
-assertTrue(!result.passed() || result.advice().isEmpty(), result.name());
+            assertTrue(!result.passed() || result.advice().isEmpty(), result.name());
             assertTrue(result.causedBy() == null || results.stream().anyMatch(result::isCausedBy), result.name());
         }
         assertEquals(

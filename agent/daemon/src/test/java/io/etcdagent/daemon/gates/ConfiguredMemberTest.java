@@ -84,12 +84,10 @@ class ConfiguredMemberTest {
         assertEquals(M1_WITHOUT_ID, M1_WITHOUT_ID.withFallbackId(Optional.empty()));
     }
 
-    private static void assertAmbiguous(
-            String reason,  ConfiguredMember configured, Member... members) {
+    private static void assertAmbiguous(String reason, ConfiguredMember configured, Member... members) {
         ConfiguredMember.Membership.Ambiguous ambiguous =
                 assertInstanceOf(ConfiguredMember.Membership.Ambiguous.class, configured.findIn(list(members)));
         assertTrue(ambiguous.reason().contains(reason), ambiguous.reason());
-        
     }
 
     @Test

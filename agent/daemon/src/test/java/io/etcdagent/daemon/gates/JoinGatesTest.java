@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.assessment.DataContents;
 import static io.etcdagent.daemon.testing.ClusterFixture.CLUSTER_ID;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.assessment.DataContents;
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.gates.JoinGates.JoinContext;
-import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
@@ -40,7 +40,7 @@ final class JoinGatesTest {
     private URI url = peerUrl(9);
     private Optional<String> replace = Optional.empty();
     private DataContents data = new DataContents(LocalData.NONE, Optional.empty(), Optional.empty());
-private ClusterFixture own = ClusterFixture.of(3).noMemberList();
+    private ClusterFixture own = ClusterFixture.of(3).noMemberList();
 
     @Test
     void check_voterDown_passesOnlyIfItIsReplaced() {
@@ -92,51 +92,65 @@ private ClusterFixture own = ClusterFixture.of(3).noMemberList();
     void check_learnersUnsupported_passesOnlyForFormerMember() {
         cluster.version(2, "3.3.27");
         assertFailed(GateId.CAN_ADD_LEARNER);
-own.otherCluster(2, cluster.cluster().members().orElseThrow());
-assertFailed();
-}
+        own.otherCluster(2, cluster.cluster().members().orElseThrow());
+        assertFailed();
+    }
 
-@Test
-void check_ownEntry_isReplacedUnlessItIsAliveElsewhere() {
-name = "m3"; url = peerUrl(3);
-assertFailed(GateId.UNIQUE_MEMBER);
-cluster.unreachable(3, Liveness.ALIVE);
-assertFailed(GateId.MEMBER_IDENTIFIED);
-cluster.unreachable(3, Liveness.DEAD);
-assertFailed();
-}
+    @Test
+    void check_ownEntry_isReplacedUnlessItIsAliveElsewhere() {
+        name = "m3";
+        url = peerUrl(3);
+        assertFailed(GateId.UNIQUE_MEMBER);
+        cluster.unreachable(3, Liveness.ALIVE);
+        assertFailed(GateId.MEMBER_IDENTIFIED);
+        cluster.unreachable(3, Liveness.DEAD);
+        assertFailed();
+    }
 
-@Test
-void check_runningMemberOfOtherCluster_passesOnlyForDetectedCluster() {
-data = dataOf(OTHER_CLUSTER);
-assertFailed();
-unit = RUNNING;
-assertFailed(GateId.NOT_A_MEMBER);
-own.otherCluster(2, cluster.cluster().members().orElseThrow());
-assertFailed();
-}
+    @Test
+    void check_runningMemberOfOtherCluster_passesOnlyForDetectedCluster() {
+        data = dataOf(OTHER_CLUSTER);
+        assertFailed();
+        unit = RUNNING;
+        assertFailed(GateId.NOT_A_MEMBER);
+        own.otherCluster(2, cluster.cluster().members().orElseThrow());
+        assertFailed();
+    }
 
-@Test
-void check_runningListedMember_fails() {
-unit = RUNNING; data = dataOf(CLUSTER_ID); own = ClusterFixture.of(3);
-assertFailed(GateId.NOT_A_MEMBER);
-own.unreachable(1, Liveness.ALIVE);
-assertFailed(GateId.NOT_A_MEMBER);
-}
+    @Test
+    void check_runningListedMember_fails() {
+        unit = RUNNING;
+        data = dataOf(CLUSTER_ID);
+        own = ClusterFixture.of(3);
+        assertFailed(GateId.NOT_A_MEMBER);
+        own.unreachable(1, Liveness.ALIVE);
+        assertFailed(GateId.NOT_A_MEMBER);
+    }
 
-@Test
-void check_runningWithoutData_passesOnlyInRestartLoop() {
-unit = RUNNING;
-assertFailed(GateId.NOT_A_MEMBER);
-unit = new UnitState(UnitState.ActiveState.ACTIVATING, "auto-restart", Optional.empty(), Optional.empty(), 0, "exit-code", 1, 3);
-assertFailed();
-}
+    @Test
+    void check_runningWithoutData_passesOnlyInRestartLoop() {
+        unit = RUNNING;
+        assertFailed(GateId.NOT_A_MEMBER);
+        unit = new UnitState(
+                UnitState.ActiveState.ACTIVATING,
+                "auto-restart",
+                Optional.empty(),
+                Optional.empty(),
+                0,
+                "exit-code",
+                1,
+                3);
+        assertFailed();
+    }
 
-private static DataContents dataOf(ClusterId clusterId) {
-return new DataContents(new LocalData(LocalData.State.PRESENT, Optional.of(clusterId), Optional.of(id(1))), Optional.empty(), Optional.empty());
-}
+    private static DataContents dataOf(ClusterId clusterId) {
+        return new DataContents(
+                new LocalData(LocalData.State.PRESENT, Optional.of(clusterId), Optional.of(id(1))),
+                Optional.empty(),
+                Optional.empty());
+    }
 
-private void assertFailed(GateId... expected) {
+    private void assertFailed(GateId... expected) {
         HostState host = new HostState(
                 own.unit(Optional.of(unit)).observation(),
                 ClusterFixture.configured(name, Optional.empty(), url),
@@ -145,7 +159,6 @@ private void assertFailed(GateId... expected) {
                 ClusterFixture.MANUAL_COMMANDS);
         JoinContext context = new JoinContext(
                 host,
-                
                 cluster.cluster(),
                 replace,
                 new RecordState.None(),

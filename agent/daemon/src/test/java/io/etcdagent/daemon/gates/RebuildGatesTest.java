@@ -49,7 +49,13 @@ class RebuildGatesTest {
     private Optional<String> corruption = Optional.empty();
 
     private static Peer unresponsivePeer(Liveness liveness) {
-        return new Peer("peer", liveness == ALIVE ? "survivor" : "lost", true, liveness, OptionalLong.empty(), OptionalLong.empty());
+        return new Peer(
+                "peer",
+                liveness == ALIVE ? "survivor" : "lost",
+                true,
+                liveness,
+                OptionalLong.empty(),
+                OptionalLong.empty());
     }
 
     private static Peer respondingPeer(long revision) {
@@ -58,7 +64,15 @@ class RebuildGatesTest {
 
     private RebuildContext context() {
         return new RebuildContext(
-                cluster.observation(), otherClusters, peers, local, source, lag, wal, corruption, ClusterFixture.MANUAL_COMMANDS);
+                cluster.observation(),
+                otherClusters,
+                peers,
+                local,
+                source,
+                lag,
+                wal,
+                corruption,
+                ClusterFixture.MANUAL_COMMANDS);
     }
 
     private List<GateView> failedGates(Set<GateId> overrides) {
@@ -70,8 +84,10 @@ class RebuildGatesTest {
         List<String> names = List.of(members);
         OperationRequest request = OperationRequest.of(OperationKind.REBUILD);
         assertEquals(List.of(), failedGates(Set.of()));
-        assertTrue(RebuildGates.checkLoss(context(), "local", request.withAcceptLoss(names)).passed());
-        GateView gate = RebuildGates.checkLoss(context(), "local", request.withAcceptLoss(names.subList(1, names.size())));
+        assertTrue(RebuildGates.checkLoss(context(), "local", request.withAcceptLoss(names))
+                .passed());
+        GateView gate =
+                RebuildGates.checkLoss(context(), "local", request.withAcceptLoss(names.subList(1, names.size())));
         assertEquals(names, GateView.missingConsent(List.of(gate)));
         return gate;
     }
@@ -133,7 +149,8 @@ class RebuildGatesTest {
 
     @Test
     void checkLoss_localDataMayBeNewer_requiresLocalMember() {
-        for (WalState state : List.of(new WalState.Backlog(28), new WalState.Unreadable("gone"), new WalState.NotUsed())) {
+        for (WalState state :
+                List.of(new WalState.Backlog(28), new WalState.Unreadable("gone"), new WalState.NotUsed())) {
             wal = state;
             assertEquals(List.of(), assertLoss("local", "lost").next());
         }
@@ -144,7 +161,8 @@ class RebuildGatesTest {
 
     @ParameterizedTest
     @CsvSource({"INACTIVE, success, 1", "FAILED, signal, 1", "FAILED, exit-code, 0"})
-    void checkLoss_writesOnlyInWal_suggestsStartUnlessItHasFailed(UnitState.ActiveState state, String result, int steps) {
+    void checkLoss_writesOnlyInWal_suggestsStartUnlessItHasFailed(
+            UnitState.ActiveState state, String result, int steps) {
         wal = new WalState.Backlog(28);
         local = new LocalState(false, OptionalLong.of(41));
         cluster.unit(Optional.of(new UnitState(state, "dead", Optional.empty(), Optional.empty(), 0, result, 0, 0)));
@@ -201,7 +219,9 @@ class RebuildGatesTest {
     void intactData_corruptSource_requiresOverride() {
         corruption = Optional.of("at byte 4096: page 1 is not a meta page");
 
-        assertEquals(RetryOption.override(GateId.INTACT_DATA), failedGates(Set.of()).get(0).retryWith());
+        assertEquals(
+                RetryOption.override(GateId.INTACT_DATA),
+                failedGates(Set.of()).get(0).retryWith());
         assertEquals(List.of(), failedGates(Set.of(GateId.INTACT_DATA)));
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.etcd.TlsFailure;
 import static io.etcdagent.daemon.testing.ClusterFixture.configured;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
@@ -10,6 +9,7 @@ import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.gates.StopGates.LockState;
@@ -39,8 +39,6 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final Duration STALE_AGE = Duration.ofSeconds(10);
     private static final DataState MOUNT_POINT = new DataState.Immovable("/data is a mount point", "adapt");
     private static final JoinSupport CONTAINER = new JoinSupport.Unsupported("etcd.service runs etcd through podman");
-    
-    
 
     RecoverGatesTest() {
         super("unit-state cluster-reachable member-identified member-dead quorum-after-stop"
@@ -240,8 +238,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 .lock(new LockState.Unknown("timed out"))
                 .record(new RecordState.Unknown("timed out"))
                 .joinSupport(CONTAINER)
-                .data(MOUNT_POINT)
-                ;
+                .data(MOUNT_POINT);
         assertEquals(soft, Gate.overridable(RecoverGates.GATES));
         assertOverridden(soft, allFailing, Set.of(GateId.MEMBER_IDENTIFIED));
     }
@@ -271,11 +268,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 GateId.MEMBER_IDENTIFIED,
                 "Cannot identify the local member. " + m1);
         assertMessages(
-                localDown().reachable(1),
-                GateId.MEMBER_DEAD,
-                m1 + " is serving requests.", "etcd-agentctl stop");
-        
-        
+                localDown().reachable(1), GateId.MEMBER_DEAD, m1 + " is serving requests.", "etcd-agentctl stop");
     }
 
     @Test
@@ -288,16 +281,12 @@ class RecoverGatesTest extends AbstractGatesTest {
                 ClusterFixture.withFailedLocalMember(2),
                 GateId.QUORUM_AFTER_STOP,
                 "m2 (8000000000000002) alone is not a quorum");
-        
     }
 
     @Test
     void messages_describeBlockingPeers() {
         String m3 = "m3 (8000000000000003)";
-        assertMessages(
-                localDown().unreachable(3),
-                GateId.QUORUM_AFTER_STOP,
-                m3 + " is unreachable: refused.");
+        assertMessages(localDown().unreachable(3), GateId.QUORUM_AFTER_STOP, m3 + " is unreachable: refused.");
         assertMessages(localDown().rolledBack(3), GateId.QUORUM_AFTER_STOP, m3 + " was rolled back");
         assertMessages(
                 localDown().listAge(Duration.ofMinutes(5)),

@@ -330,13 +330,8 @@ class StopGatesTest extends AbstractGatesTest {
                 "The member at the local endpoint is m1 (8000000000000001), but the local unit runs m2 (8000000000000002), so the safety checks would apply to the wrong member.",
                 "ETCD_AGENT_ENDPOINT");
         assertMessages(
-                threeMembers().unreachable(2),
-                GateId.OTHERS_HEALTHY,
-                "m2 (8000000000000002) is unreachable: refused");
-        assertMessages(
-                threeMembers().rolledBack(2),
-                GateId.OTHERS_HEALTHY,
-                "m2 (8000000000000002) was rolled back");
+                threeMembers().unreachable(2), GateId.OTHERS_HEALTHY, "m2 (8000000000000002) is unreachable: refused");
+        assertMessages(threeMembers().rolledBack(2), GateId.OTHERS_HEALTHY, "m2 (8000000000000002) was rolled back");
         assertMessages(
                 threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
                 GateId.ONE_LEADER,

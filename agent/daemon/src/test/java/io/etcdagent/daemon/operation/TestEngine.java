@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.DataInspector;
-import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
 import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
@@ -39,7 +39,6 @@ import org.jspecify.annotations.Nullable;
 public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
-    
 
     private final EtcdFailover etcd;
     private final EtcdConnections connections;
@@ -64,7 +63,8 @@ public final class TestEngine {
                 List::of,
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
-                observation -> EvidenceFixture.of(3).assess(), intent -> List.of(),
+                observation -> EvidenceFixture.of(3).assess(),
+                intent -> List.of(),
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE));
         this.coordination = new Coordination(
@@ -150,7 +150,8 @@ public final class TestEngine {
                                 memberData,
                                 FakeStagingEtcd.UNAVAILABLE,
                                 restoredData,
-                                new DataInspector(Optional::empty, connections, keys, id -> HighWaterMark.NONE), Optional::empty),
+                                new DataInspector(Optional::empty, connections, keys, id -> HighWaterMark.NONE),
+                                Optional::empty),
                         new RebuildProcedure(
                                 localEtcd,
                                 observer,

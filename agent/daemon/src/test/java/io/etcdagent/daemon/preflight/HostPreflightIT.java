@@ -626,7 +626,6 @@ final class HostPreflightIT {
         PreflightFinding finding = check(noCluster).findings().get(0);
 
         assertEquals(NO_DATA, finding.kind());
-        
     }
 
     @Test

@@ -276,7 +276,16 @@ final class RolloutTest {
                 new NextStep("To find the cause", "etcd-agentctl diagnose; forged"));
         Notice notice = Notice.of("Failed.").withNext(steps);
         List<GateView> gates = List.of(new GateView(
-                "gate", true, false, "Failed.", null, steps, false, new GateView.RetryOption("forged", null), null, null));
+                "gate",
+                true,
+                false,
+                "Failed.",
+                null,
+                steps,
+                false,
+                new GateView.RetryOption("forged", null),
+                null,
+                null));
         RolloutMemberView member =
                 new RolloutMemberView(M1.hex(), "m1", FAILED, null, notice.text(), NOW, NOW, gates, null, notice);
         RolloutView stored = initial.view().toBuilder()

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.simulation;
 
-import java.util.stream.Collectors;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -33,6 +32,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -83,7 +83,9 @@ class AdviceSimulationTest {
             Shell.Output output = shell.run(host, line);
             if (output.outcome() == Outcome.REFUSED) {
                 String names = fixture.lastOperation(host).gates().stream()
-                        .flatMap(gate -> Stream.ofNullable(gate.loss())).flatMap(List::stream).collect(Collectors.joining(","));
+                        .flatMap(gate -> Stream.ofNullable(gate.loss()))
+                        .flatMap(List::stream)
+                        .collect(Collectors.joining(","));
                 assertFalse(names.isEmpty(), output.summary());
                 output = shell.run(host, line + " --accept-loss " + names);
             }
@@ -389,8 +391,8 @@ class AdviceSimulationTest {
             assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
             cluster.fixture.settle();
             cluster.run(cluster.host1, JOIN_OTHER_CLUSTER, Outcome.REFUSED);
-cluster.repair();
-assertTrue(cluster.fixture.node(cluster.host1).hasQuorum());
+            cluster.repair();
+            assertTrue(cluster.fixture.node(cluster.host1).hasQuorum());
         });
     }
 
@@ -552,7 +554,11 @@ assertTrue(cluster.fixture.node(cluster.host1).hasQuorum());
             cluster.inventory.setLost(host, false);
             host.powerOn();
             cluster.fixture.settle();
-            cluster.fixture.submit(host, OperationRequest.of(OperationKind.JOIN).withEndpoint(cluster.host1.agentEndpoint().toString()).withAcceptLoss(List.of(host.name())));
+            cluster.fixture.submit(
+                    host,
+                    OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint(cluster.host1.agentEndpoint().toString())
+                            .withAcceptLoss(List.of(host.name())));
             assertTrue(cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
             host.fillDisk(Area.DATA);
             cluster.assertFailsSoon(host);
@@ -1026,8 +1032,7 @@ assertTrue(cluster.fixture.node(cluster.host1).hasQuorum());
             cluster.lose(cluster.host2, cluster.host3);
             cluster.fixture.settle();
             cluster.fixture.submit(
-                    host,
-                    OperationRequest.of(OperationKind.REBUILD).withAcceptLoss(List.of("host2", "host3")));
+                    host, OperationRequest.of(OperationKind.REBUILD).withAcceptLoss(List.of("host2", "host3")));
             assertTrue(
                     phase == Phase.MOVE_ASIDE
                             ? cluster.fixture.awaitDuringOperation(host, host.unit()::isStartBlocked, "the block")

@@ -14,17 +14,17 @@ final class Checker {
     private final Scheduler scheduler;
     private final Statistics statistics;
     private final Supplier<String> state;
-private final List<String> history = new ArrayList<>();
+    private final List<String> history = new ArrayList<>();
     private final Set<Invariant> checked = EnumSet.noneOf(Invariant.class);
     private final Set<Enum<?>> exempted = new HashSet<>();
 
     /**
- * Creates the checker of one schedule.
- *
- * @param state describes the true state, for the report of a violation
- */
-Checker(Scheduler scheduler, Statistics statistics, Supplier<String> state) {
-this.state = state;
+     * Creates the checker of one schedule.
+     *
+     * @param state describes the true state, for the report of a violation
+     */
+    Checker(Scheduler scheduler, Statistics statistics, Supplier<String> state) {
+        this.state = state;
         this.scheduler = scheduler;
         this.statistics = statistics;
         statistics.recordSchedule();
@@ -41,7 +41,10 @@ this.state = state;
             statistics.recordChecked(invariant);
         }
         if (!condition) {
-            scheduler.fail(invariant + ": " + violation.get() + "\nHistory:\n" + String.join("\n", history) + "\nState:\n" + state.get(), null);
+            scheduler.fail(
+                    invariant + ": " + violation.get() + "\nHistory:\n" + String.join("\n", history) + "\nState:\n"
+                            + state.get(),
+                    null);
         }
     }
 

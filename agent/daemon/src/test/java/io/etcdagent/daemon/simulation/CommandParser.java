@@ -141,21 +141,22 @@ public final class CommandParser {
         String reason = option("--reason");
         require(overrides.isEmpty() || reason != null);
         return OperationRequest.of(kind)
-                .withReason(reason).withAcceptLoss(acceptLoss())
+                .withReason(reason)
+                .withAcceptLoss(acceptLoss())
                 .withOverrides(overrides.isEmpty() ? null : overrides)
                 .withDryRun(flag("--dry-run"))
                 .withAllowOutage(flag("--allow-outage"));
     }
 
     private @Nullable List<String> acceptLoss() {
-List<String> names = new ArrayList<>();
-while (words.contains("--accept-loss")) {
-names.addAll(List.of(requiredOption("--accept-loss").split(",", -1)));
-}
-return names.isEmpty() ? null : names;
-}
+        List<String> names = new ArrayList<>();
+        while (words.contains("--accept-loss")) {
+            names.addAll(List.of(requiredOption("--accept-loss").split(",", -1)));
+        }
+        return names.isEmpty() ? null : names;
+    }
 
-private static Command immediate(OperationRequest request) {
+    private static Command immediate(OperationRequest request) {
         return new Command.Operation(request, false);
     }
 

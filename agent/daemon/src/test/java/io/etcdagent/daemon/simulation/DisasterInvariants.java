@@ -1,14 +1,15 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.protocol.OperationState;
-import java.util.TreeMap;
-import java.util.Collections;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -17,8 +18,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import io.etcdagent.daemon.simulation.Statistics.Outcome;
-import io.etcdagent.protocol.Phase;
+import java.util.TreeMap;
 
 /**
  * Checks each {@link Invariant} against the simulated hosts and members, not against what the agents report. The writes
@@ -85,7 +85,8 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     /** The time of the last fault, accepted command, or change of the serving members. */
     private long stableSinceNanos;
 
-    DisasterInvariants(Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory, Checker checker) {
+    DisasterInvariants(
+            Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory, Checker checker) {
         this.scheduler = scheduler;
         this.etcd = etcd;
         this.inventory = inventory;
@@ -230,7 +231,8 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
         if (node.isReady() && !unit.isDownAfterStop()) {
             state.plannedStop = Optional.empty();
         } else if (state.plannedStop.get() != OperationKind.STOP && unit.isStopped() && host.isPoweredOn()) {
-            state.tampered = state.tampered || (!unit.isRescueTimerArmed() && !findSuccessors(host).isEmpty());
+            state.tampered = state.tampered
+                    || (!unit.isRescueTimerArmed() && !findSuccessors(host).isEmpty());
             checker.require(
                     Invariant.STARTED_AGAIN,
                     unit.isRescueTimerArmed() || checker.exempt(Exemption.START_PREVENTED, state.tampered),
@@ -241,7 +243,10 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     // Stops and starts
 
     private void checkStop(SimulatedHost host, HostState state) {
-        OperationKind kind = host.checkpoints().storedCheckpoint().map(OperationCheckpoint::kind).orElse(null);
+        OperationKind kind = host.checkpoints()
+                .storedCheckpoint()
+                .map(OperationCheckpoint::kind)
+                .orElse(null);
         checker.note("the agent on " + host.name() + " stops etcd for " + kind);
         checker.require(Invariant.STARTED_AGAIN, kind != null, () -> host.name() + " is stopped without a checkpoint");
         state.plannedStop = Optional.empty();
@@ -282,7 +287,8 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
 
     private boolean isDownForPlannedWork(Member member) {
         SimulatedHost host = inventory.hostOf(member);
-        return (state(host).plannedStop.isPresent() || (state(host).defragmenting && isRunning(host, OperationKind.DEFRAGMENT)))
+        return (state(host).plannedStop.isPresent()
+                        || (state(host).defragmenting && isRunning(host, OperationKind.DEFRAGMENT)))
                 && host.data().map(EtcdData::memberId).equals(Optional.of(member.id()));
     }
 
@@ -313,7 +319,10 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
                             || host.unit().isStopping()
                             || checker.exempt(
                                     Exemption.GUARD_WITHOUT_PROOF,
-                                    justFailed || !host.isAgentResponsive() || wasJustFrozen(state(host)) || !reachesAllHosts(host)),
+                                    justFailed
+                                            || !host.isAgentResponsive()
+                                            || wasJustFrozen(state(host))
+                                            || !reachesAllHosts(host)),
                     () -> "the guarded job on " + host.name() + " costs the quorum");
         }
         if (recorded) {
@@ -345,7 +354,8 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
                 Invariant.HARMLESS_START,
                 (!newHistory && hasCompatibleVersion(host))
                         || checker.exempt(Exemption.CHANGED_AFTER_PREFLIGHT, wasTamperedAfterPreflight(state)),
-                () -> start + (newHistory ? " without data or with force-new-cluster" : " with an incompatible version"));
+                () -> start
+                        + (newHistory ? " without data or with force-new-cluster" : " with an incompatible version"));
         if (newHistory) {
             ledger.onHarmfulStart(host);
         }
@@ -369,7 +379,9 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     private List<ServingCluster> findSuccessors(SimulatedHost host) {
         EtcdData data = host.data().orElse(null);
         List<ServingCluster> clusters = etcd.servingClusters();
-        if (data == null || clusters.stream().anyMatch(cluster -> cluster.data().clusterId().equals(data.clusterId()))) {
+        if (data == null
+                || clusters.stream()
+                        .anyMatch(cluster -> cluster.data().clusterId().equals(data.clusterId()))) {
             return List.of();
         }
         return clusters.stream()
@@ -402,9 +414,10 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
         if (command instanceof Command.AcceptRollback accept) {
             ledger.beforeAcceptRollback(accept.request().acceptLoss());
         }
-        boolean undisturbed = isIdle() && hosts.keySet().stream()
-                .flatMap(other -> unfinished(other).stream())
-                .noneMatch(checkpoint -> checkpoint.kind().changesMembership());
+        boolean undisturbed = isIdle()
+                && hosts.keySet().stream()
+                        .flatMap(other -> unfinished(other).stream())
+                        .noneMatch(checkpoint -> checkpoint.kind().changesMembership());
         boolean startPending = host.unit().isRescueTimerArmed()
                 || (unfinished(host).isPresent() && !isRunning(host, OperationKind.STOP));
         runningCommands++;
@@ -455,7 +468,9 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
                         && before.startBlocked() == after.startBlocked()
                         && (before.dataOwner().isEmpty() || before.dataOwner().equals(after.dataOwner()))
                         && before.membersByLeader().entrySet().stream()
-                                .allMatch(entry -> entry.getValue().equals(after.membersByLeader().getOrDefault(entry.getKey(), entry.getValue()))),
+                                .allMatch(entry -> entry.getValue()
+                                        .equals(after.membersByLeader()
+                                                .getOrDefault(entry.getKey(), entry.getValue()))),
                 () -> "the refused command changed " + before + " to " + after + ": " + command);
     }
 
@@ -502,14 +517,19 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
         int epoch = node(host).epoch();
         boolean informed = reachesAllHosts(host) && isIdle() && !isWithin(DETECTION_TIME, since);
         TrueState before = TrueState.of(host, etcd, informed);
-        host.assess().filter(assessment -> since == stableSinceNanos && epoch == node(host).epoch()).ifPresent(assessment -> {
-            List<String> errors = before.findErrors(assessment, ledger.givenUp(host), checker);
-            errors.retainAll(TrueState.of(host, etcd, informed).findErrors(assessment, ledger.givenUp(host), checker));
-            checker.require(
-                    Invariant.TRUE_ASSESSMENT,
-                    errors.isEmpty(),
-                    () -> errors + " is wrong on " + host.name() + ": " + assessment.cause() + "\n" + assessment.uniqueWrites());
-        });
+        host.assess()
+                .filter(assessment ->
+                        since == stableSinceNanos && epoch == node(host).epoch())
+                .ifPresent(assessment -> {
+                    List<String> errors = before.findErrors(assessment, ledger.givenUp(host), checker);
+                    errors.retainAll(
+                            TrueState.of(host, etcd, informed).findErrors(assessment, ledger.givenUp(host), checker));
+                    checker.require(
+                            Invariant.TRUE_ASSESSMENT,
+                            errors.isEmpty(),
+                            () -> errors + " is wrong on " + host.name() + ": " + assessment.cause() + "\n"
+                                    + assessment.uniqueWrites());
+                });
     }
 
     /** Checks that during a split brain, no host that has the addresses of both clusters reports a healthy state. */
@@ -535,7 +555,8 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     private boolean isSplitInvisible(SimulatedHost host) {
         long visible = etcd.servingClusters().stream()
                 .filter(cluster -> cluster.hosts().stream()
-                        .anyMatch(peer -> knownHosts(host).contains(peer) && etcd.network().isReliable(host.name(), peer)))
+                        .anyMatch(peer -> knownHosts(host).contains(peer)
+                                && etcd.network().isReliable(host.name(), peer)))
                 .count();
         return checker.exempt(Exemption.SPLIT_NOT_VISIBLE, visible < 2);
     }
@@ -563,10 +584,14 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
                 .filter(DisasterInvariants::isHealthy)
                 .flatMap(cluster -> cluster.hosts().stream())
                 .toList();
-        checker.require(Invariant.REPAIRED, !healthyHosts.isEmpty(), () -> "a healthy cluster is reported, but there is none");
+        checker.require(
+                Invariant.REPAIRED, !healthyHosts.isEmpty(), () -> "a healthy cluster is reported, but there is none");
         checker.require(
                 Invariant.REPAIRED,
-                clusters.size() == 1 || healthyHosts.stream().allMatch(name -> isSplitInvisible(inventory.find(name).orElseThrow())),
+                clusters.size() == 1
+                        || healthyHosts.stream()
+                                .allMatch(name ->
+                                        isSplitInvisible(inventory.find(name).orElseThrow())),
                 () -> "two clusters serve after the repair");
         ledger.checkStored();
         ledger.checkLossReported();

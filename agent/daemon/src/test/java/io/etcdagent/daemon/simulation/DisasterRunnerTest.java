@@ -51,7 +51,13 @@ class DisasterRunnerTest {
         assertEquals(5, runs.get());
         assertTrue(Files.exists(directory.resolve("violations/1.txt")));
         assertTrue(
-                lines.containsAll(List.of("restart 5 0 0 0 0", "event 10", "REPAIRED 80.00 80.00 20.00", " NOTHING_TO_RESTORE 20.00", "REPAIRED: 1", "5 schedules, 1 violations")),
+                lines.containsAll(List.of(
+                        "restart 5 0 0 0 0",
+                        "event 10",
+                        "REPAIRED 80.00 80.00 20.00",
+                        " NOTHING_TO_RESTORE 20.00",
+                        "REPAIRED: 1",
+                        "5 schedules, 1 violations")),
                 lines.toString());
     }
 

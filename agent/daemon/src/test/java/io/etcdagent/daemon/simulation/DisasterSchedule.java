@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.protocol.OperationState;
-import java.util.stream.Collectors;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
@@ -11,6 +9,7 @@ import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -26,6 +25,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Random;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -69,7 +69,7 @@ final class DisasterSchedule {
     private final RestartPolicy restartPolicy;
     private final Inventory inventory;
     private final Checker checker;
-private final DisasterInvariants invariants;
+    private final DisasterInvariants invariants;
     private final Shell shell;
     private final Map<SimulatedHost, SimulatedHost.DiskImage> diskImages = new HashMap<>();
     private final List<SimulatedGuard> guardedJobs = new ArrayList<>();
@@ -90,7 +90,7 @@ private final DisasterInvariants invariants;
         restartPolicy = pick(List.of(RestartPolicy.values()));
         inventory = new Inventory(SimulatedHost.createCluster(scheduler, etcd, initialNames), this::provision);
         checker = new Checker(scheduler, statistics, this::describeHosts);
-invariants = new DisasterInvariants(scheduler, etcd, clients, inventory, checker);
+        invariants = new DisasterInvariants(scheduler, etcd, clients, inventory, checker);
         shell = new Shell(scheduler, etcd, this::beforeCommand);
         inventory.hosts().forEach(this::setUp);
         statistics.record("cluster of " + initialNames.size());
@@ -150,8 +150,8 @@ invariants = new DisasterInvariants(scheduler, etcd, clients, inventory, checker
                 default -> inject(pick(faults));
             }
             runForRandomTime();
-terminals.start("assess", invariants::checkAssessment);
-invariants.checkHealthVerdicts(shell);
+            terminals.start("assess", invariants::checkAssessment);
+            invariants.checkHealthVerdicts(shell);
         }
         endFaults();
         repair();
@@ -216,13 +216,18 @@ invariants.checkHealthVerdicts(shell);
 
     private void note(String event) {
         checker.note(event);
-}
+    }
 
-private String describeHosts() {
-return inventory.hosts().stream().map(host -> host.name() + ": " + (host.isPoweredOn() ? etcd.node(host.name()).phase() : "OFF")
-+ (etcd.node(host.name()).hasQuorum() ? " with quorum, " : ", ")
-+ host.data().map(data -> data + ", lists " + data.hosts()).orElse("no data")).collect(Collectors.joining("\n"));
-}
+    private String describeHosts() {
+        return inventory.hosts().stream()
+                .map(host -> host.name() + ": "
+                        + (host.isPoweredOn() ? etcd.node(host.name()).phase() : "OFF")
+                        + (etcd.node(host.name()).hasQuorum() ? " with quorum, " : ", ")
+                        + host.data()
+                                .map(data -> data + ", lists " + data.hosts())
+                                .orElse("no data"))
+                .collect(Collectors.joining("\n"));
+    }
 
     // Commands
 
@@ -245,7 +250,8 @@ return inventory.hosts().stream().map(host -> host.name() + ": " + (host.isPower
                 ? name(command) + " "
                         + Stream.of(
                                         operation.request().member(),
-                                        operation.request().overrides(), operation.request().acceptLoss(),
+                                        operation.request().overrides(),
+                                        operation.request().acceptLoss(),
                                         operation.request().backup())
                                 .filter(Objects::nonNull)
                                 .toList()
@@ -291,15 +297,16 @@ return inventory.hosts().stream().map(host -> host.name() + ": " + (host.isPower
     private void startOperation(SimulatedHost host, OperationKind kind) {
         boolean justified = random.nextInt(4) != 0;
         SimulatedHost other = randomHost();
-// A consent for the wrong member, or for only some of them, must not count.
-String consent = random.nextInt(4) == 0 ? " --accept-loss " + other.name() : "";
+        // A consent for the wrong member, or for only some of them, must not count.
+        String consent = random.nextInt(4) == 0 ? " --accept-loss " + other.name() : "";
         switch (kind) {
             case RESTART, STOP, START, DEFRAGMENT, LEAVE -> runAsync(host, "etcd-agentctl " + kind.wireName());
             case REBOOT_LOCK -> runAsync(host, "etcd-agentctl reboot-lock acquire");
             case GUARD -> {
-Job job = pick(List.of(Job.values()));
-(random.nextBoolean() ? List.of(host) : inventory.reachableHosts()).forEach(target -> submitGuardedJob(target, job));
-}
+                Job job = pick(List.of(Job.values()));
+                (random.nextBoolean() ? List.of(host) : inventory.reachableHosts())
+                        .forEach(target -> submitGuardedJob(target, job));
+            }
             case RECOVER -> runAfter(justified, Fault.DATA_WIPED, host, host, "etcd-agentctl recover" + consent);
             case REMOVE -> runAfter(justified, Fault.HOST_LOST, other, host, "etcd-agentctl remove " + other.name());
             case REBUILD -> runAfter(justified, Fault.QUORUM_LOST, host, host, "etcd-agentctl rebuild" + consent);
@@ -376,11 +383,14 @@ Job job = pick(List.of(Job.values()));
             statistics.record(OperationKind.GUARD.wireName(), Outcome.REFUSED);
             return;
         }
-        boolean recorded = host.checkpoints().storedCheckpoint()
-.filter(checkpoint -> checkpoint.kind() == OperationKind.GUARD || checkpoint.kind() == OperationKind.REBOOT_LOCK)
-.filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.HOOK).isPresent();
-invariants.beforeGuardedStop(host, recorded);
-if (recorded) {
+        boolean recorded = host.checkpoints()
+                .storedCheckpoint()
+                .filter(checkpoint ->
+                        checkpoint.kind() == OperationKind.GUARD || checkpoint.kind() == OperationKind.REBOOT_LOCK)
+                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.HOOK)
+                .isPresent();
+        invariants.beforeGuardedStop(host, recorded);
+        if (recorded) {
             statistics.record(OperationKind.GUARD.wireName(), Outcome.SUCCEEDED);
         } else {
             statistics.record("guard: job without the lock");
@@ -430,12 +440,12 @@ if (recorded) {
     private void inject(Fault fault, SimulatedHost host) {
         note(fault + " on " + host.name());
         statistics.record(fault.toString());
-if (fault == Fault.DATA_WIPED) {
-invariants.onFault(Fault.MANUAL_STOP, host);
-host.unit().stopManually();
-scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
-}
-invariants.onFault(fault, host);
+        if (fault == Fault.DATA_WIPED) {
+            invariants.onFault(Fault.MANUAL_STOP, host);
+            host.unit().stopManually();
+            scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
+        }
+        invariants.onFault(fault, host);
         switch (fault) {
             case AGENT_CRASH -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(6)));
             case AGENT_RESTART -> host.restartAgent();
@@ -459,7 +469,7 @@ invariants.onFault(fault, host);
                 etcd.leases().stream().skip(random.nextInt(4)).findFirst().ifPresent(etcd::expire);
             case SYSTEMCTL_FAILURE -> host.unit().failNextCalls(1 + random.nextInt(3));
             case DATA_DELETED, DATA_WIPED -> host.wipeData();
-case DISK_WIPED -> {
+            case DISK_WIPED -> {
                 inventory.recordDiskReplacement(host, terminals.now());
                 host.wipeDisk();
             }
@@ -512,7 +522,7 @@ case DISK_WIPED -> {
         terminals.kill();
         guardedJobs.forEach(SimulatedGuard::abandon);
         invariants.beforeFaultsEnd();
-etcd.setLossRate(0);
+        etcd.setLossRate(0);
         etcd.healPartitions();
         for (SimulatedHost host : inventory.hosts()) {
             etcd.setAccess(host.name(), ClientAccess.GRANTED);
@@ -521,7 +531,7 @@ etcd.setLossRate(0);
             host.freeDisk();
             host.repairSettings();
         }
-        
+
         scheduler.waitUntil(
                 () -> inventory.hosts().stream()
                         .allMatch(host -> host.isAgentResponsive() || inventory.isLost(host.name())),

@@ -58,11 +58,13 @@ record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEntry log,
     }
 
     /** Returns the hosts of the members, including the unstarted ones. */
-List<String> hosts() {
-return membership().members().stream().map(member -> member.peerUrls().get(0).getHost()).toList();
-}
+    List<String> hosts() {
+        return membership().members().stream()
+                .map(member -> member.peerUrls().get(0).getHost())
+                .toList();
+    }
 
-List<MemberId> removedMembers() {
+    List<MemberId> removedMembers() {
         return membership().removed();
     }
 

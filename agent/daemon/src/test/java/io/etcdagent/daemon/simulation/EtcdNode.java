@@ -52,7 +52,7 @@ final class EtcdNode {
     private Configuration current;
     private Consumer<EtcdExit> exitListener = exit -> {};
     private Runnable removalListener = () -> {};
-private ProcessLog log;
+    private ProcessLog log;
     private Phase phase = Phase.DOWN;
     private int epoch;
     private int startCount;
@@ -102,15 +102,15 @@ private ProcessLog log;
     }
 
     /** Sets an action that runs just before the cluster commits the removal of this running member. */
-void beforeRemoval(Runnable listener) {
-removalListener = listener;
-}
+    void beforeRemoval(Runnable listener) {
+        removalListener = listener;
+    }
 
-void announceRemoval() {
-removalListener.run();
-}
+    void announceRemoval() {
+        removalListener.run();
+    }
 
-/** Starts etcd unless it is running. It becomes ready or exits after a random delay. */
+    /** Starts etcd unless it is running. It becomes ready or exits after a random delay. */
     void start() {
         if (phase == Phase.DOWN) {
             beginInvocation();

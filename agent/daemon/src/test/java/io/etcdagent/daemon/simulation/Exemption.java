@@ -26,8 +26,8 @@ enum Exemption {
     /** A fault took the writes, and no surviving host has a high-water mark or a log that is ahead of the cluster. */
     LOSS_WITHOUT_EVIDENCE(Invariant.LOSS_REPORTED),
     /** The assessment of data in the state that {@link #FORK_OVERTOOK_DATA} describes. */
-FORK_LOOKS_LIKE_LAG(Invariant.TRUE_ASSESSMENT),
-/** The fault came after the preflight: in the last second before the start, or while the agent was frozen. */
+    FORK_LOOKS_LIKE_LAG(Invariant.TRUE_ASSESSMENT),
+    /** The fault came after the preflight: in the last second before the start, or while the agent was frozen. */
     CHANGED_AFTER_PREFLIGHT(Invariant.HARMLESS_START),
     /** The agent could not reach the cluster that has replaced its own, or that cluster had only just begun to serve. */
     SUCCESSOR_NOT_VISIBLE(Invariant.HARMLESS_START),

@@ -97,8 +97,9 @@ class ForgedMarksSimulationTest {
         }
 
         private void acceptRollback() {
-            assertDoesNotThrow(
-                    () -> hosts.get(0).call(api -> api.rollbackAcceptor().accept("uid=0", "test", List.of(hosts.get(0).name()))));
+            assertDoesNotThrow(() -> hosts.get(0)
+                    .call(api -> api.rollbackAcceptor()
+                            .accept("uid=0", "test", List.of(hosts.get(0).name()))));
             settle();
         }
 

@@ -290,8 +290,10 @@ class HarmfulChangeSimulationTest {
     }
 
     private static void acceptRollback(RepairFixture fixture) {
-        Shell.Output output =
-                shell(fixture).run(fixture.pick(fixture.hosts), "etcd-agentctl accept-rollback --accept-loss host1,host2,host3,host4,host5");
+        Shell.Output output = shell(fixture)
+                .run(
+                        fixture.pick(fixture.hosts),
+                        "etcd-agentctl accept-rollback --accept-loss host1,host2,host3,host4,host5");
         assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
         fixture.scheduler.sleep(DETECTION_TIME, "let the agents apply the acceptance");
     }
@@ -410,10 +412,8 @@ class HarmfulChangeSimulationTest {
                 () -> !survivor.unit().isStopping()
                         || survivor.allCopies().stream().anyMatch(copy -> !knownCopies.contains(copy.path())));
 
-        Shell.Output output = shell.run(
-                survivor,
-                "etcd-agentctl rebuild --backup " + backup
-                        + " --accept-loss host1,host2,host3");
+        Shell.Output output =
+                shell.run(survivor, "etcd-agentctl rebuild --backup " + backup + " --accept-loss host1,host2,host3");
 
         assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
     }

@@ -51,10 +51,10 @@ final class Inventory {
     }
 
     SimulatedHost hostOf(Member member) {
-return find(member.peerUrls().get(0).getHost()).orElseThrow();
-}
+        return find(member.peerUrls().get(0).getHost()).orElseThrow();
+    }
 
-boolean isLost(String name) {
+    boolean isLost(String name) {
         return lostHosts.contains(name);
     }
 

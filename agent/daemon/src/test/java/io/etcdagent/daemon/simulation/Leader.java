@@ -183,10 +183,15 @@ final class Leader {
      * @param isWrite whether the request is of a type that can change keys
      */
     LogEntry commit(ClusterState newState, boolean isWrite) {
-        if (newState.membership().members().size() < state().membership().members().size()) {
-replicas().stream().filter(replica -> newState.membership().find(replica.runningData().memberId()).isEmpty()).forEach(EtcdNode::announceRemoval);
-}
-LogEntry entry = node.runningData().log().append(term, newState, isWrite);
+        if (newState.membership().members().size()
+                < state().membership().members().size()) {
+            replicas().stream()
+                    .filter(replica -> newState.membership()
+                            .find(replica.runningData().memberId())
+                            .isEmpty())
+                    .forEach(EtcdNode::announceRemoval);
+        }
+        LogEntry entry = node.runningData().log().append(term, newState, isWrite);
         replicate(entry);
         lastCommitNanos = scheduler.nanos();
         raft.onCommit(entry);

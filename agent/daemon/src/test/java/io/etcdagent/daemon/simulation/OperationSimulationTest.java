@@ -285,7 +285,11 @@ class OperationSimulationTest {
         }
 
         private void recover(SimulatedHost target, ClusterId clusterId) throws Exception {
-            Optional<EtcdData> oldData = target.data(); OperationRequest request = target == host ? OperationRequest.of(OperationKind.RECOVER) : OperationRequest.of(OperationKind.JOIN).withEndpoint(host.agentEndpoint().toString());
+            Optional<EtcdData> oldData = target.data();
+            OperationRequest request = target == host
+                    ? OperationRequest.of(OperationKind.RECOVER)
+                    : OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint(host.agentEndpoint().toString());
             // After a fault, systemd may bootstrap a wiped member again, and its data then looks intact.
             run(
                     target,
@@ -301,7 +305,8 @@ class OperationSimulationTest {
             run(
                     host,
                     OperationRequest.of(OperationKind.REBUILD)
-                            .withAcceptLoss(backup.isPresent() ? List.of("host1", "host2", "host3") : List.of("host2", "host3"))
+                            .withAcceptLoss(
+                                    backup.isPresent() ? List.of("host1", "host2", "host3") : List.of("host2", "host3"))
                             .withBackup(backup.orElse(null)),
                     () -> voters().equals(List.of("host1")));
             assertNotEquals(oldId, data().clusterId());
@@ -440,7 +445,7 @@ class OperationSimulationTest {
 
     @ParameterizedTest
     @EnumSource(names = {"QUEUE", "CHECK", "RECORD"})
-void join_rebootAfterSwitchToRebuiltCluster_canBeRepeated(Phase phase) {
+    void join_rebootAfterSwitchToRebuiltCluster_canBeRepeated(Phase phase) {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, Faults.NONE);
             SimulatedHost peer = cluster.peer;
@@ -454,8 +459,12 @@ void join_rebootAfterSwitchToRebuiltCluster_canBeRepeated(Phase phase) {
                     peer.reboot();
                 }
             });
-            cluster.submit(peer, OperationRequest.of(OperationKind.JOIN).withEndpoint(cluster.host.agentEndpoint().toString())); cluster.awaitIdle(peer);
-peer.unit().startManually();
+            cluster.submit(
+                    peer,
+                    OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint(cluster.host.agentEndpoint().toString()));
+            cluster.awaitIdle(peer);
+            peer.unit().startManually();
             cluster.settle();
             assertNotEquals(EtcdNode.Phase.DOWN, cluster.etcd.node(peer.name()).phase());
 

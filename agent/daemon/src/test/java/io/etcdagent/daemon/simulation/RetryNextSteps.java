@@ -23,12 +23,12 @@ public final class RetryNextSteps {
         Optional<Condition> condition = Optional.empty();
         for (GateView gate : gates) {
             List<String> loss = gate.loss();
-if (!gate.passed() && loss != null) {
-command.append(" --accept-loss ").append(String.join(",", loss));
-condition = Optional.of(Condition.LOSS_ACCEPTED);
-continue;
-}
-RetryOption retry = gate.retryWith();
+            if (!gate.passed() && loss != null) {
+                command.append(" --accept-loss ").append(String.join(",", loss));
+                condition = Optional.of(Condition.LOSS_ACCEPTED);
+                continue;
+            }
+            RetryOption retry = gate.retryWith();
             if (retry == null) {
                 if (!gate.passed()) {
                     return Optional.empty();

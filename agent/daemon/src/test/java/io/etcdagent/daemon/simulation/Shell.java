@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.simulation;
 
-import java.util.regex.Pattern;
-import java.util.regex.Matcher;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -35,6 +33,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /** Runs command lines on the simulated hosts. Like etcd-agentctl, it reaches an agent only through its API. */
@@ -42,7 +42,7 @@ final class Shell {
 
     private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
     private static final Pattern FIRST_ENDPOINT = Pattern.compile("ETCDCTL_ENDPOINTS=([^, ]+)");
-private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration AGENT_RESTART_TIME = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
@@ -55,11 +55,11 @@ private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
      * @param summary the text for the transcript; not used for decisions
      * @param asksForConsent whether the command was refused only for lack of the operator's word, which the last step adds
      */
-record Output(Outcome outcome, String summary, List<NextStep> steps, boolean asksForConsent) {
+    record Output(Outcome outcome, String summary, List<NextStep> steps, boolean asksForConsent) {
 
-private Output(Outcome outcome, String summary, List<NextStep> steps) {
-this(outcome, summary, steps, false);
-}
+        private Output(Outcome outcome, String summary, List<NextStep> steps) {
+            this(outcome, summary, steps, false);
+        }
 
         private static Output succeeded(String summary, List<NextStep> steps) {
             return new Output(Outcome.SUCCEEDED, summary, steps);
@@ -95,10 +95,10 @@ this(outcome, summary, steps, false);
     }
 
     SimulatedEtcd etcd() {
-return etcd;
-}
+        return etcd;
+    }
 
-/** Runs a command line, answers its prompts, and returns the output of its last command. */
+    /** Runs a command line, answers its prompts, and returns the output of its last command. */
     Output run(SimulatedHost host, String line) {
         scheduler.record(host.name(), "$", line);
         Output output = Output.succeeded("", List.of());
@@ -165,13 +165,20 @@ return etcd;
         List<NextStep> steps = new ArrayList<>();
         causes.forEach(gate -> steps.addAll(gate.next()));
         steps.addAll(notice.next());
-        Optional<NextStep> retry = outcome == Outcome.REFUSED && !causes.isEmpty() ? RetryNextSteps.find(line, gates) : Optional.empty();
-retry.ifPresent(steps::add);
+        Optional<NextStep> retry =
+                outcome == Outcome.REFUSED && !causes.isEmpty() ? RetryNextSteps.find(line, gates) : Optional.empty();
+        retry.ifPresent(steps::add);
         String summary = notice.summary() + " " + String.join(" ", notice.details())
                 + causes.stream()
                         .map(gate -> " [" + gate.name() + ": " + gate.evidence() + "]")
                         .collect(Collectors.joining());
-        return new Output(outcome, summary, steps, retry.isPresent() && causes.stream().allMatch(gate -> gate.is(GateId.LOSS_ACCEPTED) || gate.is(GateId.HOST_LOST)));
+        return new Output(
+                outcome,
+                summary,
+                steps,
+                retry.isPresent()
+                        && causes.stream()
+                                .allMatch(gate -> gate.is(GateId.LOSS_ACCEPTED) || gate.is(GateId.HOST_LOST)));
     }
 
     private static <T> T call(SimulatedHost host, SimulatedHost.ApiCall<T> call)
@@ -324,10 +331,10 @@ retry.ifPresent(steps::add);
 
     /** Connects to the endpoint in the line, to a member that the host's agent reports as healthy, or else to the local one. */
     private EtcdConnection etcdctl(SimulatedHost host, String line) {
-Matcher printed = FIRST_ENDPOINT.matcher(line);
-if (printed.find()) {
-return connect(host, printed.group(1));
-}
+        Matcher printed = FIRST_ENDPOINT.matcher(line);
+        if (printed.find()) {
+            return connect(host, printed.group(1));
+        }
         String endpoint = health(host).stream()
                 .flatMap(report -> report.members().stream())
                 .filter(member -> member.verdict() == HealthReport.MemberVerdict.HEALTHY && !member.learner())

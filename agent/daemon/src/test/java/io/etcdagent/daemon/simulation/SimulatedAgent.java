@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.AgentServices;
 import io.etcdagent.daemon.ClusterServices;
 import io.etcdagent.daemon.LocalHost;
 import io.etcdagent.daemon.LocalState;
 import io.etcdagent.daemon.api.AgentApi;
+import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.backup.Backups;
@@ -114,7 +114,7 @@ final class SimulatedAgent {
         return services.core().rollouts();
     }
 
-Assessment assess() {
-return services.assess();
-}
+    Assessment assess() {
+        return services.assess();
+    }
 }

@@ -1,18 +1,15 @@
 package io.etcdagent.daemon.simulation;
 
-import java.util.Set;
+import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.assessment.Assessment;
-import java.util.HashSet;
+import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
-import io.etcdagent.daemon.etcd.MemberId;
-import java.nio.charset.StandardCharsets;
+import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
-import io.etcdagent.daemon.api.AgentApi;
-import io.etcdagent.daemon.cluster.MemberCache;
-import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.preflight.PreflightFinding;
@@ -27,11 +24,14 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Consumer;
@@ -90,9 +90,8 @@ final class SimulatedHost {
     /** Incremented whenever the power fails, so that a reboot does not power on a host that was turned off meanwhile. */
     private int powerCutCount;
 
-    
-/** The members whose data a fault has deleted or rolled back. */
-private final Set<MemberId> rolledBackMembers = new HashSet<>();
+    /** The members whose data a fault has deleted or rolled back. */
+    private final Set<MemberId> rolledBackMembers = new HashSet<>();
 
     private int pendingRequests;
 
@@ -223,7 +222,9 @@ private final Set<MemberId> rolledBackMembers = new HashSet<>();
 
     /** Returns whether the member's data was rolled back or deleted, even if it has caught up since. */
     boolean wasRolledBack() {
-        return data().map(EtcdData::memberId).filter(rolledBackMembers::contains).isPresent();
+        return data().map(EtcdData::memberId)
+                .filter(rolledBackMembers::contains)
+                .isPresent();
     }
 
     /** Returns the high-water marks in the agent's state directory. */
@@ -413,7 +414,7 @@ private final Set<MemberId> rolledBackMembers = new HashSet<>();
     void wipeData() {
         scheduler.record("the data directory of " + name + " is deleted");
         data().map(EtcdData::memberId).ifPresent(rolledBackMembers::add);
-disk.delete(SimulatedDisk.DATA_VOLUME, "default");
+        disk.delete(SimulatedDisk.DATA_VOLUME, "default");
     }
 
     /** Reinstalls the host with the same settings, which loses etcd's data, the agent's state and all backups. */
@@ -568,15 +569,15 @@ disk.delete(SimulatedDisk.DATA_VOLUME, "default");
     }
 
     /** Returns the assessment that {@code diagnose} is based on, or empty if the agent does not respond. */
-Optional<Assessment> assess() {
-try {
-return call(api -> agent.orElseThrow().assess());
-} catch (ApiException | RequestRefusedException e) {
-throw new IllegalStateException("an assessment must not fail", e);
-}
-}
+    Optional<Assessment> assess() {
+        try {
+            return call(api -> agent.orElseThrow().assess());
+        } catch (ApiException | RequestRefusedException e) {
+            throw new IllegalStateException("an assessment must not fail", e);
+        }
+    }
 
-interface Request {
+    interface Request {
         void execute(SimulatedAgent agent) throws RequestRefusedException;
     }
 
@@ -620,10 +621,12 @@ interface Request {
     }
 
     boolean isRolloutRunning() {
-return agent.flatMap(current -> current.rollouts().active()).filter(rollout -> !rollout.isIdle()).isPresent();
-}
+        return agent.flatMap(current -> current.rollouts().active())
+                .filter(rollout -> !rollout.isIdle())
+                .isPresent();
+    }
 
-void cancel() {
+    void cancel() {
         send("cancel", target -> {
             Optional<OperationView> operation = target.operations().current();
             if (operation.isPresent()) {

@@ -1,16 +1,14 @@
 package io.etcdagent.daemon.simulation;
 
-import java.net.URI;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import java.util.stream.Collectors;
-import java.util.Objects;
 import io.etcdagent.daemon.simulation.Shell.Output;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Verdict;
+import java.net.URI;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -22,8 +20,10 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -52,7 +52,6 @@ final class SimulatedOperator {
     private static final Duration CHANGE_DELAY = Duration.ofSeconds(6);
     private static final int MAX_CHANGES = 25;
     private static final int LOSS_COST = 2;
-    
 
     /** How many times a command may take effect in the same cluster state. Timing can cause legitimate repeats. */
     private static final int MAX_REPETITIONS = 3;
@@ -63,34 +62,34 @@ final class SimulatedOperator {
 
         private final String reason;
 
-private RepairFailedException(String reason, String transcript) {
-super(reason + "\nTranscript:\n" + transcript);
-this.reason = reason;
-}
+        private RepairFailedException(String reason, String transcript) {
+            super(reason + "\nTranscript:\n" + transcript);
+            this.reason = reason;
+        }
 
-String reason() {
-return reason;
-}
-}
+        String reason() {
+            return reason;
+        }
+    }
 
-/** Checks the advice that the operator follows. */
-interface Observer {
-default void onTranscript(String entry) {}
+    /** Checks the advice that the operator follows. */
+    interface Observer {
+        default void onTranscript(String entry) {}
 
-default void beforeRound() {}
+        default void beforeRound() {}
 
-/**
- * Called after a command that a plan suggests first.
- *
- * @param accepted false if the command was refused without asking for consent
- * @return false to make the operator wait and ask again, instead of trying other steps
- */
-default boolean onFirstStep(String step, boolean accepted) {
-return true;
-}
+        /**
+         * Called after a command that a plan suggests first.
+         *
+         * @param accepted false if the command was refused without asking for consent
+         * @return false to make the operator wait and ask again, instead of trying other steps
+         */
+        default boolean onFirstStep(String step, boolean accepted) {
+            return true;
+        }
 
-default void onRebuild(WriteSet source) {}
-}
+        default void onRebuild(WriteSet source) {}
+    }
 
     /**
      * A command to run on a host.
@@ -99,7 +98,8 @@ default void onRebuild(WriteSet source) {}
      * @param cost the number of pauses before the task runs
      * @param first whether the command is the action of a plan rather than an alternative
      */
-    private record Task(Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, boolean first) {
+    private record Task(
+            Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, boolean first) {
         String key() {
             return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
         }
@@ -108,9 +108,9 @@ default void onRebuild(WriteSet source) {}
     private final Scheduler scheduler;
     private final Inventory inventory;
     private final Shell shell;
-private final SimulatedEtcd etcd;
-private final Observer observer;
-private final Map<String, String> lastOutputs = new HashMap<>();
+    private final SimulatedEtcd etcd;
+    private final Observer observer;
+    private final Map<String, String> lastOutputs = new HashMap<>();
     private final List<String> transcript = new ArrayList<>();
     private final Map<String, Integer> repetitionCounts = new HashMap<>();
     private final Map<SimulatedHost, HealthReport> reports = new LinkedHashMap<>();
@@ -118,16 +118,16 @@ private final Map<String, String> lastOutputs = new HashMap<>();
     private Optional<SimulatedHost> newHost = Optional.empty();
     private int changes;
 
-/** The data of the cluster that the operator has decided to keep in a split, at the time of that decision. */
-private Optional<EtcdData> chosenData = Optional.empty();
+    /** The data of the cluster that the operator has decided to keep in a split, at the time of that decision. */
+    private Optional<EtcdData> chosenData = Optional.empty();
 
-SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell) {
-this(scheduler, inventory, shell, new Observer() {});
-}
+    SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell) {
+        this(scheduler, inventory, shell, new Observer() {});
+    }
 
-SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell, Observer observer) {
-this.etcd = shell.etcd();
-this.observer = observer;
+    SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell, Observer observer) {
+        this.etcd = shell.etcd();
+        this.observer = observer;
         this.scheduler = scheduler;
         this.inventory = inventory;
         this.shell = shell;
@@ -138,7 +138,7 @@ this.observer = observer;
         int pauses = 0;
         while (true) {
             observer.beforeRound();
-boolean complete = checkHealth();
+            boolean complete = checkHealth();
             Progress progress = followSteps(pauses);
             if (progress == Progress.CHANGED) {
                 pauses = 0;
@@ -207,8 +207,12 @@ boolean complete = checkHealth();
         reports.keySet().forEach(host -> attempted.add(host.name() + "$ etcd-agentctl health"));
         Progress progress = Progress.NOTHING_TO_DO;
         while (!tasks.isEmpty()) {
-            Task task = Collections.min(tasks, Comparator.comparingInt(Task::cost)
-                    .thenComparingInt(next -> next.cost() < LOSS_COST ? 0 : -keptWrites(next).size()));
+            Task task = Collections.min(
+                    tasks,
+                    Comparator.comparingInt(Task::cost)
+                            .thenComparingInt(next -> next.cost() < LOSS_COST
+                                    ? 0
+                                    : -keptWrites(next).size()));
             tasks.remove(task);
             if (!isConfirmed(task) || !attempted.add(task.key())) {
                 continue;
@@ -217,14 +221,19 @@ boolean complete = checkHealth();
                 progress = Progress.BLOCKED;
                 continue;
             }
-            SimulatedHost host = task.host().or(this::newHost).filter(SimulatedHost::isPoweredOn).orElse(null);
+            SimulatedHost host = task.host()
+                    .or(this::newHost)
+                    .filter(SimulatedHost::isPoweredOn)
+                    .orElse(null);
             if (host == null) {
                 continue;
             }
             Output output = run(host, task);
             boolean mutating = commands(task).stream().anyMatch(Command::isMutating);
             boolean accepted = output.outcome() != Outcome.REFUSED || output.asksForConsent();
-            if (mutating && task.first() && !observer.onFirstStep(task.key() + ": " + output.summary(), accepted)
+            if (mutating
+                    && task.first()
+                    && !observer.onFirstStep(task.key() + ": " + output.summary(), accepted)
                     && pauses < PAUSES_WITHOUT_LOST_HOST) {
                 tasks.clear();
                 return Progress.BLOCKED;
@@ -237,9 +246,11 @@ boolean complete = checkHealth();
             }
             progress = mutating ? Progress.BLOCKED : progress;
             tasks.addAll(0, toTasks(host, output.steps(), commands(task).contains(Command.Report.DIAGNOSE)));
-if (output.asksForConsent()) {
-tasks.addAll(0, toTasks(host, List.of(output.steps().get(output.steps().size() - 1)), task.first()));
-}
+            if (output.asksForConsent()) {
+                tasks.addAll(
+                        0,
+                        toTasks(host, List.of(output.steps().get(output.steps().size() - 1)), task.first()));
+            }
         }
         return progress;
     }
@@ -253,7 +264,8 @@ tasks.addAll(0, toTasks(host, List.of(output.steps().get(output.steps().size() -
     }
 
     private static Optional<OperationRequest> request(Task task, OperationKind kind) {
-        return commands(task).get(0) instanceof Command.Operation operation && operation.request().kind() == kind
+        return commands(task).get(0) instanceof Command.Operation operation
+                        && operation.request().kind() == kind
                 ? Optional.of(operation.request())
                 : Optional.empty();
     }
@@ -274,7 +286,8 @@ tasks.addAll(0, toTasks(host, List.of(output.steps().get(output.steps().size() -
         return request(task, OperationKind.JOIN)
                 .map(OperationRequest::endpoint)
                 .flatMap(endpoint -> etcd.servingClusters().stream()
-                        .filter(cluster -> cluster.hosts().contains(URI.create(endpoint).getHost()))
+                        .filter(cluster ->
+                                cluster.hosts().contains(URI.create(endpoint).getHost()))
                         .findFirst());
     }
 
@@ -283,10 +296,13 @@ tasks.addAll(0, toTasks(host, List.of(output.steps().get(output.steps().size() -
         List<ServingCluster> clusters = etcd.servingClusters();
         Optional<ServingCluster> chosen = clusters.stream()
                 .filter(cluster -> chosenData
-                        .filter(data -> data.clusterId().equals(cluster.data().clusterId()) && data.log().isPrefixOf(cluster.data().log()))
+                        .filter(data -> data.clusterId().equals(cluster.data().clusterId())
+                                && data.log().isPrefixOf(cluster.data().log()))
                         .isPresent())
                 .findFirst()
-                .or(() -> clusters.stream().max(Comparator.comparingInt(cluster -> cluster.data().writes().size())));
+                .or(() -> clusters.stream()
+                        .max(Comparator.comparingInt(
+                                cluster -> cluster.data().writes().size())));
         if (clusters.size() > 1) {
             chosenData = chosen.map(ServingCluster::data);
         }
@@ -297,7 +313,8 @@ tasks.addAll(0, toTasks(host, List.of(output.steps().get(output.steps().size() -
     private boolean isQuorumLost(SimulatedHost host) {
         EtcdData data = host.data().orElse(null);
         if (data == null) {
-            return etcd.servingClusters().stream().noneMatch(cluster -> cluster.data().hosts().contains(host.name()));
+            return etcd.servingClusters().stream()
+                    .noneMatch(cluster -> cluster.data().hosts().contains(host.name()));
         }
         List<EtcdNode> intact = inventory.survivingHosts().stream()
                 .filter(peer -> !peer.wasRolledBack() && !peer.unit().isStartBlocked())
@@ -352,7 +369,8 @@ tasks.addAll(0, toTasks(host, List.of(output.steps().get(output.steps().size() -
                 .map(condition -> switch (condition) {
                     case HOST_LOST -> isSubjectLost(task);
                     case QUORUM_LOST -> isQuorumLost(task.host().orElseThrow());
-case LOSS_ACCEPTED -> joinedCluster(task).isEmpty() || joinedCluster(task).equals(chosenCluster());
+                    case LOSS_ACCEPTED ->
+                        joinedCluster(task).isEmpty() || joinedCluster(task).equals(chosenCluster());
                     case OTHER -> false;
                 })
                 .orElse(true);
@@ -360,7 +378,8 @@ case LOSS_ACCEPTED -> joinedCluster(task).isEmpty() || joinedCluster(task).equal
 
     /** A host counts as reinstalled if its disk was replaced and its etcd does not serve. */
     private boolean isLostOrReinstalled(String name) {
-        return inventory.isLost(name) || (inventory.wasDiskReplaced(name) && !etcd.node(name).hasQuorum());
+        return inventory.isLost(name)
+                || (inventory.wasDiskReplaced(name) && !etcd.node(name).hasQuorum());
     }
 
     /** Returns whether the host of the member or operation named in the command is lost. */
@@ -374,20 +393,26 @@ case LOSS_ACCEPTED -> joinedCluster(task).isEmpty() || joinedCluster(task).equal
                             && (inventory.isLost(record.host())
                                     || inventory.wasDiskReplacedSince(record.host(), Instant.parse(record.since()))));
         }
-        String subject = command instanceof Command.RemoveMember remove ? remove.id() : ((Command.Operation) command).request().member();
-return etcd.servingClusters().stream().flatMap(cluster -> cluster.data().members().members().stream())
-.filter(member -> member.id().hex().equals(subject) || member.name().equals(subject))
-.anyMatch(member -> isLostOrReinstalled(inventory.hostOf(member).name()));
+        String subject = command instanceof Command.RemoveMember remove
+                ? remove.id()
+                : ((Command.Operation) command).request().member();
+        return etcd.servingClusters().stream()
+                .flatMap(cluster -> cluster.data().members().members().stream())
+                .filter(member ->
+                        member.id().hex().equals(subject) || member.name().equals(subject))
+                .anyMatch(member -> isLostOrReinstalled(inventory.hostOf(member).name()));
     }
 
-    private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps,  boolean isPlan) {
+    private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps, boolean isPlan) {
         List<Task> result = new ArrayList<>();
         for (NextStep step : steps) {
             String line = step.command();
             if (line != null && step.condition() != Condition.OTHER) {
                 Optional<Condition> condition = Optional.ofNullable(step.condition());
-                int cost = condition.map(value -> value == Condition.HOST_LOST ? 1 : LOSS_COST).orElse(0);
-boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
+                int cost = condition
+                        .map(value -> value == Condition.HOST_LOST ? 1 : LOSS_COST)
+                        .orElse(0);
+                boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
                 targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost, first)));
             }
         }
@@ -422,15 +447,17 @@ boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
 
     private void log(String action) {
         transcript.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, action));
-observer.onTranscript(action);
+        observer.onTranscript(action);
     }
 
     /** Adds a command to the transcript, unless its output is the same as before. */
     private void log(String command, String output, List<NextStep> steps) {
-        String text = output + steps.stream()
-                .map(step -> "\n               " + (step.condition() == null ? "" : "[" + step.condition() + "] ") + step.text())
-                .distinct()
-                .collect(Collectors.joining());
+        String text = output
+                + steps.stream()
+                        .map(step -> "\n               "
+                                + (step.condition() == null ? "" : "[" + step.condition() + "] ") + step.text())
+                        .distinct()
+                        .collect(Collectors.joining());
         if (!text.equals(lastOutputs.put(command, text))) {
             log(command + "\n             " + text);
         }

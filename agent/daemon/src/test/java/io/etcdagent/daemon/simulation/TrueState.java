@@ -1,14 +1,15 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import java.util.List;
-import java.util.LinkedHashMap;
-import java.util.ArrayList;
 import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.Quorum;
-import java.util.Optional;
 import io.etcdagent.daemon.etcd.Member;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+
 /**
  * The true state of a host at one moment, for comparison with its agent's {@link Assessment}.
  *
@@ -26,8 +27,14 @@ record TrueState(
         boolean informed) {
 
     static TrueState of(SimulatedHost host, SimulatedEtcd etcd, boolean informed) {
-        return new TrueState(host.name(), host.storedData(), host.wasRolledBack(), host.unit().isStartBlocked(),
-                etcd.node(host.name()).phase(), etcd.servingClusters(), informed);
+        return new TrueState(
+                host.name(),
+                host.storedData(),
+                host.wasRolledBack(),
+                host.unit().isStartBlocked(),
+                etcd.node(host.name()).phase(),
+                etcd.servingClusters(),
+                informed);
     }
 
     /**
@@ -40,12 +47,18 @@ record TrueState(
         Map<String, Boolean> values = new LinkedHashMap<>();
         values.put("quorum " + assessment.quorum(), isQuorumRight(assessment.cluster()));
         values.put("split", !assessment.cluster().isSplit() || clusters.size() > 1);
-        values.put("successor", assessment.cluster().successor().stream().allMatch(other -> isServing(other.endpoint().getHost())));
+        values.put(
+                "successor",
+                assessment.cluster().successor().stream()
+                        .allMatch(other -> isServing(other.endpoint().getHost())));
         values.put("process " + assessment.process(), isProcessRight(assessment));
         values.put("data " + assessment.data(), isDataRight(assessment));
         if (assessment.target().quorum() == Quorum.SERVING && !targets.isEmpty()) {
-            values.put("membership " + assessment.membership(), targets.stream().anyMatch(target -> isMembershipRight(assessment, target)));
-            values.put("unique writes " + assessment.uniqueWrites().level(),
+            values.put(
+                    "membership " + assessment.membership(),
+                    targets.stream().anyMatch(target -> isMembershipRight(assessment, target)));
+            values.put(
+                    "unique writes " + assessment.uniqueWrites().level(),
                     targets.stream().anyMatch(target -> areUniqueWritesRight(assessment, target, givenUp, checker)));
         }
         values.values().removeIf(right -> right);
@@ -61,8 +74,9 @@ record TrueState(
         return view.members().stream()
                 .flatMap(list -> clusters.stream()
                         .filter(cluster -> cluster.data().clusterId().equals(list.clusterId())
-                                && list.voters().stream().anyMatch(voter -> cluster.hosts().contains(voter.name())
-                                        && cluster.data().membership().isVoter(voter.id()))))
+                                && list.voters().stream()
+                                        .anyMatch(voter -> cluster.hosts().contains(voter.name())
+                                                && cluster.data().membership().isVoter(voter.id()))))
                 .map(ServingCluster::data)
                 .toList();
     }
@@ -70,7 +84,8 @@ record TrueState(
     private boolean isQuorumRight(ClusterView view) {
         return switch (view.quorum()) {
             case SERVING -> !find(view).isEmpty();
-            case LOST -> find(view).stream().noneMatch(data -> informed || view.members().equals(Optional.of(data.members())));
+            case LOST ->
+                find(view).stream().noneMatch(data -> informed || view.members().equals(Optional.of(data.members())));
             case UNREACHABLE -> !informed || find(view).isEmpty();
             case UNKNOWN -> true;
         };
@@ -87,7 +102,11 @@ record TrueState(
     }
 
     private boolean isDataRight(Assessment assessment) {
-        boolean foreign = stored.flatMap(data -> assessment.target().members().filter(list -> !list.clusterId().equals(data.clusterId()))).isPresent();
+        boolean foreign = stored.flatMap(data -> assessment
+                        .target()
+                        .members()
+                        .filter(list -> !list.clusterId().equals(data.clusterId())))
+                .isPresent();
         return switch (assessment.data()) {
             case USABLE -> stored.isPresent() && !foreign && !startBlocked;
             // A member that has started without data has a WAL again, but none of its old entries.
@@ -95,7 +114,10 @@ record TrueState(
             case ROLLED_BACK -> rolledBack;
             // No fault damages a file.
             case DAMAGED -> stored.isEmpty();
-            case OTHER_MEMBER -> stored.isPresent() && !stored.map(EtcdData::memberId).equals(assessment.member().map(Member::id));
+            case OTHER_MEMBER ->
+                stored.isPresent()
+                        && !stored.map(EtcdData::memberId)
+                                .equals(assessment.member().map(Member::id));
             case OTHER_CLUSTER -> foreign || assessment.cluster().successor().isPresent();
             case START_BLOCKED -> startBlocked;
             case SUSPECT, UNKNOWN -> true;
@@ -105,7 +127,9 @@ record TrueState(
     private boolean isMembershipRight(Assessment assessment, EtcdData target) {
         return switch (assessment.membership()) {
             case LISTED, UNSTARTED -> target.hosts().contains(host);
-            case REMOVED -> stored.flatMap(data -> target.membership().find(data.memberId())).isEmpty();
+            case REMOVED ->
+                stored.flatMap(data -> target.membership().find(data.memberId()))
+                        .isEmpty();
             case NONE -> !target.hosts().contains(host);
             case AMBIGUOUS, UNKNOWN -> true;
         };
@@ -113,10 +137,16 @@ record TrueState(
 
     private boolean areUniqueWritesRight(Assessment assessment, EtcdData target, WriteSet givenUp, Checker checker) {
         return switch (assessment.uniqueWrites().level()) {
-            case NONE -> target.writes().plus(givenUp).containsAll(WriteSet.of(stored))
-                    || checker.exempt(Exemption.FORK_LOOKS_LIKE_LAG, WriteLedger.looksLikeOlderCopy(stored.orElseThrow(), target));
+            case NONE ->
+                target.writes().plus(givenUp).containsAll(WriteSet.of(stored))
+                        || checker.exempt(
+                                Exemption.FORK_LOOKS_LIKE_LAG,
+                                WriteLedger.looksLikeOlderCopy(stored.orElseThrow(), target));
             // The agents' own writes count too.
-            case CERTAIN -> stored.filter(data -> !data.clusterId().equals(target.clusterId()) || !data.log().isPrefixOf(target.log())).isPresent();
+            case CERTAIN ->
+                stored.filter(data -> !data.clusterId().equals(target.clusterId())
+                                || !data.log().isPrefixOf(target.log()))
+                        .isPresent();
             case POSSIBLE -> true;
         };
     }

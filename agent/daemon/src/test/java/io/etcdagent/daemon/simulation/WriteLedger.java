@@ -75,7 +75,7 @@ final class WriteLedger {
     /** The writes that the cluster may lack, because an operator has accepted that. */
     private WriteSet accepted = WriteSet.EMPTY;
 
-private WriteSet acceptedBeforeRebuild = WriteSet.EMPTY;
+    private WriteSet acceptedBeforeRebuild = WriteSet.EMPTY;
 
     /** The writes whose loss a surviving host could tell during the repair. */
     private WriteSet evident = WriteSet.EMPTY;
@@ -101,10 +101,10 @@ private WriteSet acceptedBeforeRebuild = WriteSet.EMPTY;
     }
 
     WriteSet givenUp(SimulatedHost host) {
-return account(host).givenUp;
-}
+        return account(host).givenUp;
+    }
 
-private WriteSet acknowledged() {
+    private WriteSet acknowledged() {
         return WriteSet.firstIds(clients.acknowledged().size());
     }
 
@@ -123,9 +123,9 @@ private WriteSet acknowledged() {
     void onHarmfulStart(SimulatedHost host) {
         WriteSet kept = WriteSet.of(host.data());
         Fork fork = new Fork(kept, account(host).held.minus(kept), false);
-if (forks.add(fork)) {
-checker.note(host.name() + " can start a new history: " + fork);
-}
+        if (forks.add(fork)) {
+            checker.note(host.name() + " can start a new history: " + fork);
+        }
     }
 
     private void settleDiskFault(SimulatedHost host, Account account) {
@@ -133,7 +133,8 @@ checker.note(host.name() + " can start a new history: " + fork);
         account.unlinked = etcd.node(host.name()).isListening();
         destroyed = acknowledged().minus(stored());
         // A member without data can vote only after a harmful start.
-        if (!account.unlinked && (host.data().isPresent() || etcd.node(host.name()).phase() == EtcdNode.Phase.BOOTING)) {
+        if (!account.unlinked
+                && (host.data().isPresent() || etcd.node(host.name()).phase() == EtcdNode.Phase.BOOTING)) {
             onHarmfulStart(host);
         }
     }
@@ -169,7 +170,9 @@ checker.note(host.name() + " can start a new history: " + fork);
         while (!missing.isEmpty()) {
             WriteSet branch = clients.acknowledged().get(missing.last()).history();
             if (!isForked(served, branch, true)
-                    && !checker.exempt(Exemption.FORKED_BY_FAULT, isForked(served, branch, false) || destroyed.containsAll(branch.minus(served)))) {
+                    && !checker.exempt(
+                            Exemption.FORKED_BY_FAULT,
+                            isForked(served, branch, false) || destroyed.containsAll(branch.minus(served)))) {
                 break;
             }
             missing = missing.minus(branch);
@@ -218,7 +221,7 @@ checker.note(host.name() + " can start a new history: " + fork);
         List<String> names = Objects.requireNonNullElse(checkpoint.acceptLoss(), List.of());
         checker.note(checkpoint.kind() + " on " + host.name() + " installs " + newData);
         acceptedBeforeRebuild = accepted;
-enterConsent(names, newData.writes());
+        enterConsent(names, newData.writes());
         account.movedAside.ifPresent(oldData -> checkDiscarded(host, oldData, newData));
         if (checkpoint.kind() == OperationKind.REBUILD) {
             checkRebuild(host, newData.writes(), names);
@@ -264,7 +267,8 @@ enterConsent(names, newData.writes());
                     lost.isEmpty() || checker.exempt(Exemption.UNKNOWN_MEMBER, !known),
                     () -> "the rebuild on " + host.name() + " gives up " + lost + " of the unnamed " + other.name());
         }
-        WriteSet marked = markedWrites(host).intersect(account(host).held).minus(kept).minus(accepted);
+        WriteSet marked =
+                markedWrites(host).intersect(account(host).held).minus(kept).minus(accepted);
         checker.require(
                 Invariant.LOSS_CONSENTED,
                 marked.isEmpty() || !names.isEmpty(),
@@ -312,8 +316,8 @@ enterConsent(names, newData.writes());
             host.storedMarks()
                     .filter(marks -> marks.clusterId().equals(served.clusterId().hex()))
                     .filter(marks -> marks.clusterMark().index() > served.lastIndex())
-                    .ifPresent(marks -> evident = evident.plus(
-                            missing.intersect(markedWrites(host)).intersect(account(host).held)));
+                    .ifPresent(marks -> evident =
+                            evident.plus(missing.intersect(markedWrites(host)).intersect(account(host).held)));
             host.data()
                     .filter(data -> !looksLikeOlderCopy(data, served))
                     .ifPresent(data -> evident = evident.plus(missing.intersect(data.writes())));

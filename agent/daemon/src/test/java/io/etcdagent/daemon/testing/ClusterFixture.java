@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.testing;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -16,7 +17,6 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.TlsFailure;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.gates.StopGates;
@@ -130,7 +130,6 @@ public final class ClusterFixture {
     private RecoverGates.JoinSupport joinSupport = new RecoverGates.JoinSupport.Supported(Path.of("/usr/bin/etcd"));
     private DataState data =
             new DataState.Movable(List.of(Path.of("/data/member")), 10L << 30, 1L << 30, 9L << 30, 2L << 30);
-    
 
     private ClusterFixture(int size, MemberId leader) {
         this.leader = leader;

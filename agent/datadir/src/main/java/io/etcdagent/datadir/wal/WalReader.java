@@ -91,12 +91,12 @@ public final class WalReader implements Closeable {
      * @throws NoSuchFileException if the directory is missing or has no segments
      */
     public static WalReader open(Path directory, LockTable locks) throws IOException {
-return open(directory, locks, Integer.MAX_VALUE);
-}
+        return open(directory, locks, Integer.MAX_VALUE);
+    }
 
-/** Opens only the last segments, as if etcd had purged the others. */
-static WalReader open(Path directory, LockTable locks, int maxSegments) throws IOException {
-List<String> names = MemberFiles.segments(directory);
+    /** Opens only the last segments, as if etcd had purged the others. */
+    static WalReader open(Path directory, LockTable locks, int maxSegments) throws IOException {
+        List<String> names = MemberFiles.segments(directory);
         if (names.isEmpty()) {
             throw new NoSuchFileException(directory.toString(), null, "no WAL segments found");
         }

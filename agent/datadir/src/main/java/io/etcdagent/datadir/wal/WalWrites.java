@@ -39,11 +39,12 @@ public final class WalWrites {
      */
     public static WalWrites read(Path directory, LockTable locks) throws IOException {
         return read(directory, locks, Integer.MAX_VALUE);
-}
+    }
 
-/** Reads only the last segments. */
-public static WalWrites read(Path directory, LockTable locks, int maxSegments) throws IOException {
-WalWrites result = new WalWrites(); try (WalReader reader = WalReader.open(directory, locks, maxSegments)) {
+    /** Reads only the last segments. */
+    public static WalWrites read(Path directory, LockTable locks, int maxSegments) throws IOException {
+        WalWrites result = new WalWrites();
+        try (WalReader reader = WalReader.open(directory, locks, maxSegments)) {
             for (Optional<WalRecord> record = reader.next(); record.isPresent(); record = reader.next()) {
                 if (record.get() instanceof WalRecord.Entry entry) {
                     result.add(entry);
@@ -100,10 +101,10 @@ WalWrites result = new WalWrites(); try (WalReader reader = WalReader.open(direc
     }
 
     public long lastTerm() {
-return lastTerm;
-}
+        return lastTerm;
+    }
 
-public long lastIndex() {
+    public long lastIndex() {
         return lastIndex;
     }
 

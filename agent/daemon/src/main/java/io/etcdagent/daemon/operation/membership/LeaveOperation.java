@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.advice.Steps;
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.MemberId;

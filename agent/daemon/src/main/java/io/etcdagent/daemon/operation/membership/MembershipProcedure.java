@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.operation.membership;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.OperationCheckpoint;

@@ -77,7 +77,8 @@ final class RemoveOperation extends MembershipOperation {
         }
         Notice notice = Notice.of(label + " was removed from the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member))
-                .withNext(Steps.join(remainingCluster.get().servingVoters()).optional()
+                .withNext(Steps.join(remainingCluster.get().servingVoters())
+                        .optional()
                         .withPurpose("To add a replacement")
                         .on(NextStep.Scope.NEW_HOST))
                 .withNext(Steps.LEAVE.withPurpose("If the old host comes back online, run on that host"));

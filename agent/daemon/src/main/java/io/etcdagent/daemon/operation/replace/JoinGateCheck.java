@@ -1,13 +1,11 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
-import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.UniqueWrites;
-import java.util.stream.Stream;
-import io.etcdagent.daemon.gates.DataVerdict;
-import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.RestartLock;
@@ -16,7 +14,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.gates.DataVerdict;
 import io.etcdagent.daemon.gates.JoinGates;
 import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.gates.JoinGates.JoinContext;
@@ -27,6 +25,7 @@ import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.protocol.GateView;
@@ -40,6 +39,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.function.BiFunction;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,7 +49,6 @@ import org.jspecify.annotations.Nullable;
 final class JoinGateCheck implements OperationGates {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
-    
 
     /**
      * The result of one evaluation.
@@ -58,12 +57,15 @@ final class JoinGateCheck implements OperationGates {
      * @param replaced the member that the join would replace
      * @param alreadyJoined whether this host's member is serving as a voter of that cluster
      */
-    record Evaluation(HostState host, List<GateView> gates,
+    record Evaluation(
+            HostState host,
+            List<GateView> gates,
             Optional<ClusterView> cluster,
             Optional<ReplacedMember> replaced,
             boolean alreadyJoined) {
 
-        private static Evaluation refused(HostState host, GateView gate) { return new Evaluation(host, List.of(gate), Optional.empty(), Optional.empty(), false);
+        private static Evaluation refused(HostState host, GateView gate) {
+            return new Evaluation(host, List.of(gate), Optional.empty(), Optional.empty(), false);
         }
     }
 
@@ -81,7 +83,7 @@ final class JoinGateCheck implements OperationGates {
 
     private @Nullable SlowChecks slowChecks;
     private @Nullable DataVerdict verdict;
-private @Nullable Evaluation latest;
+    private @Nullable Evaluation latest;
 
     JoinGateCheck(
             LocalEtcd localEtcd,
@@ -103,7 +105,7 @@ private @Nullable Evaluation latest;
 
     /** Evaluates the gates without the lock. */
     Evaluation evaluate(OperationRequest request) {
-services.otherClusters().scan();
+        services.otherClusters().scan();
         return evaluate(
                 request,
                 Optional.empty(),
@@ -124,9 +126,11 @@ services.otherClusters().scan();
                 .gates();
     }
 
-    boolean isDataRedundant() { return verdict != null && verdict.isRedundant(); }
+    boolean isDataRedundant() {
+        return verdict != null && verdict.isRedundant();
+    }
 
-/** Returns the result of the latest evaluation. */
+    /** Returns the result of the latest evaluation. */
     Evaluation latest() {
         return Objects.requireNonNull(latest, "The gates have not been evaluated");
     }
@@ -140,7 +144,9 @@ services.otherClusters().scan();
                 observer.observe(),
                 localEtcd.configuredMember().orElseThrow(),
                 services.stagingEtcd().check(),
-                slowChecks == null ? services.inspector().read() : latest().host().data(),
+                slowChecks == null
+                        ? services.inspector().read()
+                        : latest().host().data(),
                 localEtcd.unit().manualCommands());
         try {
             ClusterView cluster = observeCluster(request, endpoint, host);
@@ -159,20 +165,23 @@ services.otherClusters().scan();
             Optional<LockState> lock,
             BiFunction<ClusterView, Predicate<Disruption>, RecordState> recordReader) {
         Optional<String> replace = Optional.ofNullable(request.member());
-        Optional<Member> replaced =
-                JoinGates.findReplaced(cluster, replace, host.configuredMember());
+        Optional<Member> replaced = JoinGates.findReplaced(cluster, replace, host.configuredMember());
         Optional<Member> removedFirst = replaced.filter(member -> JoinGates.isRemovedFirst(member, cluster));
         ConfiguredMember local = host.configuredMember();
-LocalNode node = new LocalNode(cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), services.host());
-// Nobody else would remove the record of a dead member or of this host's superseded replacement.
+        LocalNode node = new LocalNode(
+                cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), services.host());
+        // Nobody else would remove the record of a dead member or of this host's superseded replacement.
         RecordState record = recordReader.apply(
                 cluster,
-                disruption -> node.isOriginOf(disruption) || removedFirst
-                        .filter(member -> member.id().hex().equals(disruption.memberId()))
-                        .isPresent());
+                disruption -> node.isOriginOf(disruption)
+                        || removedFirst
+                                .filter(member -> member.id().hex().equals(disruption.memberId()))
+                                .isPresent());
         if (slowChecks == null || verdict == null) {
-UniqueWrites writes = services.inspector().compare(host.observation(), cluster);
-verdict = verdict == null ? new DataVerdict(writes, findDoubt(host, cluster, removedFirst)) : verdict.and(writes);
+            UniqueWrites writes = services.inspector().compare(host.observation(), cluster);
+            verdict = verdict == null
+                    ? new DataVerdict(writes, findDoubt(host, cluster, removedFirst))
+                    : verdict.and(writes);
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
                     services.peerCheck().checkOutbound(cluster.servingVoters(), host.isEtcdDown()),
@@ -182,7 +191,8 @@ verdict = verdict == null ? new DataVerdict(writes, findDoubt(host, cluster, rem
         long maxDbSize =
                 cluster.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
         List<GateView> gates = new ArrayList<>(JoinGates.check(
-                new JoinContext(host,
+                new JoinContext(
+                        host,
                         cluster,
                         replace,
                         record,
@@ -192,18 +202,31 @@ verdict = verdict == null ? new DataVerdict(writes, findDoubt(host, cluster, rem
                 lock,
                 GateCheck.overrides(request)));
         gates.add(slowChecks.preflight());
-gates.add(verdict.check(local, gates, request));
-        return new Evaluation(host, gates,
+        gates.add(verdict.check(local, gates, request));
+        return new Evaluation(
+                host,
+                gates,
                 Optional.of(cluster),
                 replaced.map(member -> new ReplacedMember(
                         member.id().hex(), member.label(), member.hostName(), removedFirst.isEmpty())),
-                replaced.isEmpty() && host.servesIn(cluster) && host.observation().cluster().localMember().filter(member -> !member.learner() && member.name().equals(local.name())).isPresent()); }
+                replaced.isEmpty()
+                        && host.servesIn(cluster)
+                        && host.observation()
+                                .cluster()
+                                .localMember()
+                                .filter(member ->
+                                        !member.learner() && member.name().equals(local.name()))
+                                .isPresent());
+    }
 
-/** Only a member whose own data is on this host could go on without being replaced. */
-private Optional<String> findDoubt(HostState host, ClusterView cluster, Optional<Member> removed) {
-boolean hasOwnData = removed.isPresent() && removed.equals(host.data().owner().findOwner(cluster));
-return hasOwnData && !host.data().isStandalone() ? DataVerdict.findDoubt(localEtcd.assess(host.observation())) : Optional.empty();
-}
+    /** Only a member whose own data is on this host could go on without being replaced. */
+    private Optional<String> findDoubt(HostState host, ClusterView cluster, Optional<Member> removed) {
+        boolean hasOwnData =
+                removed.isPresent() && removed.equals(host.data().owner().findOwner(cluster));
+        return hasOwnData && !host.data().isStandalone()
+                ? DataVerdict.findDoubt(localEtcd.assess(host.observation()))
+                : Optional.empty();
+    }
 
     /** Thrown if the endpoint is unreachable or does not belong to the cluster to join. */
     private static final class UnusableEndpointException extends Exception {
@@ -238,8 +261,12 @@ return hasOwnData && !host.data().isStandalone() ? DataVerdict.findDoubt(localEt
         }
         ClusterView preview = services.otherClusters().preview(list);
         return preview.toBuilder()
-.observations(preview.observations().stream().map(observation -> withLiveness(observation, host)).toList())
-.dataLoss(currentCluster.members().equals(preview.members()) ? currentCluster.dataLoss() : DataLoss.NONE).build();
+                .observations(preview.observations().stream()
+                        .map(observation -> withLiveness(observation, host))
+                        .toList())
+                .dataLoss(
+                        currentCluster.members().equals(preview.members()) ? currentCluster.dataLoss() : DataLoss.NONE)
+                .build();
     }
 
     /** Prevents a caller from making the agent of an active member send its etcd password to an arbitrary address. */
@@ -251,8 +278,13 @@ return hasOwnData && !host.data().isStandalone() ? DataVerdict.findDoubt(localEt
         if (local != null
                 && list != null
                 && list.voters().size() > 1
-                && currentCluster.otherClusters().stream().noneMatch(other -> other.endpoint().equals(endpoint))
-&& Stream.concat(Stream.of(list), currentCluster.otherClusters().stream().map(OtherCluster::members)).flatMap(known -> known.members().stream()).noneMatch(member -> member.clientUrls().contains(endpoint))) {
+                && currentCluster.otherClusters().stream()
+                        .noneMatch(other -> other.endpoint().equals(endpoint))
+                && Stream.concat(
+                                Stream.of(list),
+                                currentCluster.otherClusters().stream().map(OtherCluster::members))
+                        .flatMap(known -> known.members().stream())
+                        .noneMatch(member -> member.clientUrls().contains(endpoint))) {
             throw new UnusableEndpointException(JoinGates.servingMember(local, list));
         }
     }
@@ -263,7 +295,9 @@ return hasOwnData && !host.data().isStandalone() ? DataVerdict.findDoubt(localEt
      */
     private static MemberObservation withLiveness(MemberObservation observation, HostState host) {
         boolean aliveElsewhere = host.isEtcdDown() && observation.liveness() == Liveness.ALIVE;
-        return host.configuredMember().sharesPeerUrl(observation.member()) && !aliveElsewhere ? observation.withLiveness(Liveness.DEAD) : observation;
+        return host.configuredMember().sharesPeerUrl(observation.member()) && !aliveElsewhere
+                ? observation.withLiveness(Liveness.DEAD)
+                : observation;
     }
 
     /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */

@@ -1,8 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.daemon.advice.Steps;
-import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
@@ -14,6 +12,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.JoinPlan;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
@@ -32,6 +31,7 @@ import io.etcdagent.daemon.operation.replace.JoinGateCheck.Evaluation;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -72,7 +72,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     private final SafeStop stop;
     private final MemberReplacement replacement;
 
-private boolean stoppedEtcd;
+    private boolean stoppedEtcd;
 
     JoinOperation(
             OperationRun run,
@@ -176,13 +176,18 @@ private boolean stoppedEtcd;
             // A member of a replaced or discarded cluster could bring that cluster back.
             boolean independent = host.data().isStandalone() && !host.hasDetected(cluster);
             JoinPlan plan = new JoinPlan(
-                PersistedMembers.of(target, Optional.empty(), now),
-                origin.members().map(list -> PersistedMembers.of(list, origin.localId(), now)).orElse(null),
-                evaluation.replaced().orElse(null),
-                /* startOnUndo= */ canStart && independent && !host.isEtcdDown(),
-                /* unblockOnUndo= */ canStart);
+                    PersistedMembers.of(target, Optional.empty(), now),
+                    origin.members()
+                            .map(list -> PersistedMembers.of(list, origin.localId(), now))
+                            .orElse(null),
+                    evaluation.replaced().orElse(null),
+                    /* startOnUndo= */ canStart && independent && !host.isEtcdDown(),
+                    /* unblockOnUndo= */ canStart);
             run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
-            run.enterPhase(Phase.QUEUE, "stopping etcd and switching the agent to cluster " + target.clusterId().hex());
+            run.enterPhase(
+                    Phase.QUEUE,
+                    "stopping etcd and switching the agent to cluster "
+                            + target.clusterId().hex());
             if (!blocked) {
                 data.blockStart(run.id(), "Join " + run.id() + " is replacing the data.");
             }
@@ -201,7 +206,9 @@ private boolean stoppedEtcd;
             if (run.findRecord().isPresent()) {
                 run.enterPhase(Phase.RECORD, "taking over the disruption record of the dead member");
             } else {
-                stop.writeRecord(); } } catch (CoordinationException e) {
+                stop.writeRecord();
+            }
+        } catch (CoordinationException e) {
             throw OperationAbortedException.failed(e);
         }
         stop.recheckAndCommit();
@@ -209,13 +216,15 @@ private boolean stoppedEtcd;
             throw OperationAbortedException.failed("The state of the member to replace has changed. Retry the join.");
         }
         run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(gateCheck.isDataRedundant()));
-JoinPlan plan = plan();
+        JoinPlan plan = plan();
         return new ReplacementPlan(plan.deadMember().map(ReplacedMember::id).orElse(null), null, false);
     }
 
     /** Undoes a join that has changed neither the members nor the data. */
     private OperationResult abort(OperationResult result) {
-if (run.checkpoint().join() == null) { return result; }
+        if (run.checkpoint().join() == null) {
+            return result;
+        }
         try {
             if (run.checkpoint().phase() == Phase.RECORD) {
                 procedure.removeRecord(run.checkpoint());
@@ -224,9 +233,9 @@ if (run.checkpoint().join() == null) { return result; }
             stop.releaseLock();
             procedure.switchToOrigin(run.checkpoint());
             boolean started = procedure.restoreEtcd(run.checkpoint());
-procedure.complete(run.checkpoint(), result.state());
-return stoppedEtcd && !started ? result.withEtcdDown(OperationKind.JOIN, "etcd stays stopped.") : result;
-} catch (CoordinationException | OperationStoreException | UnitException e) {
+            procedure.complete(run.checkpoint(), result.state());
+            return stoppedEtcd && !started ? result.withEtcdDown(OperationKind.JOIN, "etcd stays stopped.") : result;
+        } catch (CoordinationException | OperationStoreException | UnitException e) {
             return result.withPendingCleanup("Cleanup failed, and the agent will retry: " + e.getMessage());
         }
     }
@@ -238,7 +247,9 @@ return stoppedEtcd && !started ? result.withEtcdDown(OperationKind.JOIN, "etcd s
         run.events().setTargetCluster(run.node().cluster());
         run.events().enterPhase(phase, "resuming the join in phase " + phase.wireName());
         Optional<OperationResult> failure = replacement.restoreRecord(stop);
-if (failure.isPresent()) { return failure.get(); }
+        if (failure.isPresent()) {
+            return failure.get();
+        }
         ClusterView cluster = observer.observeCluster();
         Optional<Member> runningMember = replacement
                 .plan()
@@ -387,9 +398,9 @@ if (failure.isPresent()) { return failure.get(); }
         notice = notice.withDetails(restoreHost());
         procedure.complete(run.checkpoint(), OperationState.FAILED);
         // A resumed join has no requested endpoint.
-String endpoint = run.request().endpoint();
-NextStep retry = endpoint == null ? Steps.join(cluster.servingVoters()) : Steps.join(URI.create(endpoint));
-return OperationResult.of(OperationState.FAILED, notice.withNext(retry.withPurpose("After fixing the cause")));
+        String endpoint = run.request().endpoint();
+        NextStep retry = endpoint == null ? Steps.join(cluster.servingVoters()) : Steps.join(URI.create(endpoint));
+        return OperationResult.of(OperationState.FAILED, notice.withNext(retry.withPurpose("After fixing the cause")));
     }
 
     /**

@@ -1,20 +1,17 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.cluster.RollbackDetector;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.DataInspector;
-import org.jspecify.annotations.Nullable;
-import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.JoinGates;
 import io.etcdagent.daemon.operation.ClusterObserver;
@@ -32,7 +29,9 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ResumableProcedure;
+import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.preflight.Preflight;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -42,6 +41,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Integrates {@link JoinOperation} with the operation engine. */
 public final class JoinProcedure implements ResumableProcedure {
@@ -161,8 +161,7 @@ public final class JoinProcedure implements ResumableProcedure {
             return Optional.empty();
         }
         return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("Join " + checkpoint.operationId()
-                        + " is waiting for a quorum in cluster " + plan.target().clusterId() + ".")
-                ));
+                + " is waiting for a quorum in cluster " + plan.target().clusterId() + ".")));
     }
 
     /** Switches to the cluster to join, unless the agent has already switched and may have a newer member list. */
@@ -170,29 +169,45 @@ public final class JoinProcedure implements ResumableProcedure {
         Optional<String> currentId =
                 observer.observeCluster().members().map(list -> list.clusterId().hex());
         if (!currentId.equals(Optional.of(plan.target().clusterId()))) {
-            switchTo(plan.target(), plan); } }
+            switchTo(plan.target(), plan);
+        }
+    }
 
-/** Switches to the plan's target or origin. The high-water marks are kept only if both are the same cluster. */
-void switchTo(@Nullable PersistedMembers members, JoinPlan plan) {
-Runnable clusterSwitch = () -> services.otherClusters().moveTo(Optional.ofNullable(members));
-if (plan.origin() != null && plan.origin().toMemberList().equals(plan.target().toMemberList())) { clusterSwitch.run(); } else { services.rollbacks().resetDuring(clusterSwitch); }
-}
+    /** Switches to the plan's target or origin. The high-water marks are kept only if both are the same cluster. */
+    void switchTo(@Nullable PersistedMembers members, JoinPlan plan) {
+        Runnable clusterSwitch = () -> services.otherClusters().moveTo(Optional.ofNullable(members));
+        if (plan.origin() != null
+                && plan.origin().toMemberList().equals(plan.target().toMemberList())) {
+            clusterSwitch.run();
+        } else {
+            services.rollbacks().resetDuring(clusterSwitch);
+        }
+    }
 
     @Override
-    public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException, UnitException { if (checkpoint.phase() != Phase.QUEUE && checkpoint.phase() != Phase.CHECK) {
+    public void cleanUp(OperationCheckpoint checkpoint)
+            throws CoordinationException, OperationStoreException, UnitException {
+        if (checkpoint.phase() != Phase.QUEUE && checkpoint.phase() != Phase.CHECK) {
             switchToTarget(plan(checkpoint));
             removeRecord(checkpoint);
         }
-        switchToOrigin(checkpoint); restoreEtcd(checkpoint); complete(checkpoint, OperationState.FAILED); }
+        switchToOrigin(checkpoint);
+        restoreEtcd(checkpoint);
+        complete(checkpoint, OperationState.FAILED);
+    }
 
-/** Removes the join's start inhibitor, and starts etcd if the plan says so and that is safe. Returns whether it did. */
-boolean restoreEtcd(OperationCheckpoint checkpoint) throws UnitException {
-services.memberData().removeStartInhibitor(checkpoint.operationId());
-try {
-if (plan(checkpoint).startOnUndo()) { lifecycle.starter().start(); }
-return plan(checkpoint).startOnUndo();
-} catch (UnsafeStartException e) { return false; }
-}
+    /** Removes the join's start inhibitor, and starts etcd if the plan says so and that is safe. Returns whether it did. */
+    boolean restoreEtcd(OperationCheckpoint checkpoint) throws UnitException {
+        services.memberData().removeStartInhibitor(checkpoint.operationId());
+        try {
+            if (plan(checkpoint).startOnUndo()) {
+                lifecycle.starter().start();
+            }
+            return plan(checkpoint).startOnUndo();
+        } catch (UnsafeStartException e) {
+            return false;
+        }
+    }
 
     /** Removes the disruption record if it belongs to the join. The agent must have switched to the target cluster. */
     void removeRecord(OperationCheckpoint checkpoint) throws CoordinationException {

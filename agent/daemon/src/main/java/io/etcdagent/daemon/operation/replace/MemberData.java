@@ -77,7 +77,11 @@ public class MemberData {
             // Add 25% because the database keeps growing during the recovery.
             long requiredBytes = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (sharedStorage ? snapshotBytes : 0);
             return new DataState.Movable(
-                    paths, dataFree, requiredBytes, snapshotFree, snapshotBytes == 0 ? 0 : snapshotBytes + (MARGIN_BYTES >> 4));
+                    paths,
+                    dataFree,
+                    requiredBytes,
+                    snapshotFree,
+                    snapshotBytes == 0 ? 0 : snapshotBytes + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
             return new DataState.Immovable(
                     "cannot determine the free disk space: " + e, "To check the disks, run: df -h");

@@ -1,8 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.operation.OperationCheckpoint;
-import io.etcdagent.daemon.operation.SafeStop;
-import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
@@ -14,15 +12,17 @@ import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.MemberStart;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.storage.FileErrors;
@@ -127,8 +127,6 @@ final class MemberReplacement {
         /** Called before each attempt to add the member. Throws if the member must not be added. */
         default void beforeAdd(ReplacementContext context) throws RetryLaterException {}
 
-        
-
         /** Called if etcd refuses to add the member because the given voters are down. Returns the attempt's result. */
         OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException;
 
@@ -173,7 +171,6 @@ final class MemberReplacement {
     private volatile boolean awaitingAcknowledgment;
     private volatile boolean acknowledged;
 
-    
     private boolean newDataLost;
     private @Nullable Deadline nextDataCheck;
 
@@ -222,15 +219,21 @@ final class MemberReplacement {
     }
 
     /** Takes the disruption record again after an interruption. Returns the attempt's result if that fails. */
-Optional<OperationResult> restoreRecord(SafeStop stop) throws InterruptedException {
-plan().added().ifPresent(run::setMember);
-try { stop.restoreRecord(); return Optional.empty(); } catch (CoordinationException | OperationAbortedException e) {
-String cause = "Cannot restore the disruption record: " + e.getMessage();
-return Optional.of(isSuperseded(run.checkpoint(), observer.observeCluster()) ? handleFailure(cause) : unfinishedResult(cause));
-}
-}
+    Optional<OperationResult> restoreRecord(SafeStop stop) throws InterruptedException {
+        plan().added().ifPresent(run::setMember);
+        try {
+            stop.restoreRecord();
+            return Optional.empty();
+        } catch (CoordinationException | OperationAbortedException e) {
+            String cause = "Cannot restore the disruption record: " + e.getMessage();
+            return Optional.of(
+                    isSuperseded(run.checkpoint(), observer.observeCluster())
+                            ? handleFailure(cause)
+                            : unfinishedResult(cause));
+        }
+    }
 
-/** Continues at the phase in the checkpoint. */
+    /** Continues at the phase in the checkpoint. */
     OperationResult resume() throws InterruptedException {
         try {
             requireNotRemoved();
@@ -267,8 +270,7 @@ return Optional.of(isSuperseded(run.checkpoint(), observer.observeCluster()) ? h
             // The disruption record stays in the old cluster, which has no quorum to remove it.
             run.timerRenewal().disarm();
             return run.fail(Notice.of(run.checkpoint().kind().displayName() + " failed.")
-                    .withDetail(SUPERSEDED)
-                    );
+                    .withDetail(SUPERSEDED));
         }
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return unfinishedResult(cause);
@@ -283,8 +285,7 @@ return Optional.of(isSuperseded(run.checkpoint(), observer.observeCluster()) ? h
         return cleanUp(OperationResult.of(
                 OperationState.FAILED,
                 Notice.of(run.checkpoint().kind().displayName() + " failed after the new member was added.")
-                        .withDetail(cause)
-                        ));
+                        .withDetail(cause)));
     }
 
     /**
@@ -400,8 +401,8 @@ return Optional.of(isSuperseded(run.checkpoint(), observer.observeCluster()) ? h
     }
 
     private static boolean belongsTo(DataDirectory data, MemberId id) {
-return LocalData.read(data.walPath()).belongsTo(id);
-}
+        return LocalData.read(data.walPath()).belongsTo(id);
+    }
 
     private void adopt(Member member) {
         setPlan(plan().withAdded(member.id().hex()));
@@ -625,14 +626,16 @@ return LocalData.read(data.walPath()).belongsTo(id);
     private boolean isDataUnusable(MemberId id, HealthObservation observation) {
         try {
             LocalData data = LocalData.read(memberData.directory().walPath());
-if (!data.belongsTo(id)) { return !data.isUnreadable();
+            if (!data.belongsTo(id)) {
+                return !data.isUnreadable();
             }
         } catch (IOException e) {
             log.warn("Cannot read the WAL of the new member: {}", e.toString());
             return false;
         }
         // Until the new member has responded, the diagnosis may refer to the replaced member.
-        return observation.cluster().localId().orElse(id).equals(id) && localEtcd.assess(observation).needsNewData();
+        return observation.cluster().localId().orElse(id).equals(id)
+                && localEtcd.assess(observation).needsNewData();
     }
 
     /** Returns whether the new member was installed for a cluster that has since been replaced. */
@@ -661,7 +664,8 @@ if (!data.belongsTo(id)) { return !data.isUnreadable();
     /** Keeps etcd running until the new member is healthy. Returns the gates that still fail at the deadline. */
     private List<GateView> awaitHealthy(MemberStart memberStart) throws RetryLaterException, InterruptedException {
         List<GateView> failedGates = memberStart.startAndAwaitHealthy(
-                newDeadline(), observation -> isSuperseded(run.checkpoint(), observation.cluster()) || hasLostData(observation));
+                newDeadline(),
+                observation -> isSuperseded(run.checkpoint(), observation.cluster()) || hasLostData(observation));
         if (newDataLost) {
             throw dataLostException();
         }
@@ -847,8 +851,8 @@ if (!data.belongsTo(id)) { return !data.isUnreadable();
                         .map(path -> "The old data was preserved: " + path)
                         .toList());
         if (!oldDataPaths.isEmpty() && !run.checkpoint().oldDataRedundant()) {
-notice = notice.withDetail("Keep the old data: it may have writes that the cluster lacks.");
-} else if (!oldDataPaths.isEmpty()) {
+            notice = notice.withDetail("Keep the old data: it may have writes that the cluster lacks.");
+        } else if (!oldDataPaths.isEmpty()) {
             notice = notice.withNext(
                     new NextStep("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths))
                             .optional());

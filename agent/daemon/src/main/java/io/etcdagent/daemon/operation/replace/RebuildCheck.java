@@ -109,8 +109,7 @@ public final class RebuildCheck {
      *
      * @param preStopState empty until the rebuild has stopped etcd
      */
-    RebuildEvidence collect(
-            Optional<String> backup, Optional<PreStopState> preStopState, Optional<String> corruption) {
+    RebuildEvidence collect(Optional<String> backup, Optional<PreStopState> preStopState, Optional<String> corruption) {
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
         Map<URI, MemberList> conflictingClusters = otherClusters.findCompetingClusters();
@@ -144,8 +143,7 @@ public final class RebuildCheck {
                 }
                 if (backup.isEmpty()) {
                     long committedIndex = Math.max(sourceIndex, wal.commitIndex());
-                    walState = new WalState.Backlog(
-                            wal.count(sourceIndex, committedIndex));
+                    walState = new WalState.Backlog(wal.count(sourceIndex, committedIndex));
                     // The backlog covers the entries up to this index.
                     sourceIndex = committedIndex;
                 }

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.advice.Steps;
+import io.etcdagent.daemon.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -258,7 +258,9 @@ final class RebuildOperation extends Operation {
             throw OperationAbortedException.refused(
                     "More writes would be lost than when the loss was accepted.",
                     List.of(RebuildGates.checkLoss(
-                            evidence.context(), run.node().memberName(), run.request().withAcceptLoss(null))));
+                            evidence.context(),
+                            run.node().memberName(),
+                            run.request().withAcceptLoss(null))));
         }
         return evidence;
     }
@@ -274,9 +276,7 @@ final class RebuildOperation extends Operation {
             throws InterruptedException {
         CompletableFuture<RebuildEvidence> evidence = new CompletableFuture<>();
         run.callWithHeartbeat(
-                "check",
-                () -> evidence.complete(
-                        check.collect(source, preStopState, Optional.ofNullable(corruption))));
+                "check", () -> evidence.complete(check.collect(source, preStopState, Optional.ofNullable(corruption))));
         return evidence.join();
     }
 
@@ -398,7 +398,8 @@ final class RebuildOperation extends Operation {
         RebuildRecord record = new RebuildRecord(
                 run.node().cluster().hex(),
                 manifest.sourceRevision(),
-                manifest.sourceIndex(), manifest.sourceIndex() > 0 ? run.checkpoint().clusterId() : null);
+                manifest.sourceIndex(),
+                manifest.sourceIndex() > 0 ? run.checkpoint().clusterId() : null);
         try {
             localEtcd
                     .connection()

@@ -1,13 +1,12 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.assessment.DataInspector;
-import java.util.Objects;
 import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.daemon.gates.DataVerdict;
+import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.gates.DataVerdict;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.RecoverGates;
@@ -29,6 +28,7 @@ import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -91,10 +91,10 @@ final class RecoverGateCheck implements OperationGates {
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         return awaitConclusive(run, () -> evaluateOnce(run, claim, recordWritten));
-}
+    }
 
-/** Repeats an evaluation until it falls between two invocations of a restart loop. */
-List<GateView> awaitConclusive(OperationRun run, Supplier<List<GateView>> evaluation) {
+    /** Repeats an evaluation until it falls between two invocations of a restart loop. */
+    List<GateView> awaitConclusive(OperationRun run, Supplier<List<GateView>> evaluation) {
         Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
         while (true) {
             Optional<UnitState> before = readUnit();
@@ -175,7 +175,7 @@ List<GateView> awaitConclusive(OperationRun run, Supplier<List<GateView>> evalua
                 GateCheck.overrides(request)));
         gates.add(PreflightGate.checkReplacement(
                 localEtcd.runPreflight(), OperationKind.RECOVER, GateCheck.overrides(request)));
-localEtcd.configuredMember().ifPresent(member -> gates.add(data.check(member, gates, request)));
+        localEtcd.configuredMember().ifPresent(member -> gates.add(data.check(member, gates, request)));
         return gates;
     }
 
@@ -187,7 +187,8 @@ localEtcd.configuredMember().ifPresent(member -> gates.add(data.check(member, ga
     /** Compares the data again, now that etcd can no longer change it. The next evaluation uses the result. */
     void compareStoppedData(OperationRun run) {
         HealthObservation observation = observer.observe();
-        DataVerdict stopped = Objects.requireNonNull(verdict).and(inspector.compare(observation, observation.cluster()));
+        DataVerdict stopped =
+                Objects.requireNonNull(verdict).and(inspector.compare(observation, observation.cluster()));
         verdict = stopped;
         run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(stopped.isRedundant()));
     }

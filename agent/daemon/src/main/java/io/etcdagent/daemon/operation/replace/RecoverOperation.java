@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.advice.Steps;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -10,7 +11,6 @@ import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
@@ -65,7 +65,6 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     private final SafeStop stop;
     private final MemberReplacement replacement;
     private final MemberData memberData;
-    
 
     RecoverOperation(
             OperationRun run,
@@ -89,7 +88,6 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         this.replacement = new MemberReplacement(
                 run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd, this);
         this.memberData = memberData;
-        
     }
 
     @Override
@@ -117,7 +115,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             stop.recheck();
             stopEtcd();
             gateCheck.compareStoppedData(run);
-ReplacementPlan plan = plan();
+            ReplacementPlan plan = plan();
             // Check again, because the stop affects the cluster if the member was actually running.
             stop.recheckAndCommit();
             return replacement.start(plan);
@@ -256,8 +254,7 @@ ReplacementPlan plan = plan();
         if (deadMemberListed) {
             // etcd is left as it is, because that member may be serving.
             return run.fail(Notice.of("Recovery failed.")
-                    .withDetail("The removed member is listed again, so the cluster was rolled back or forked.")
-                    );
+                    .withDetail("The removed member is listed again, so the cluster was rolled back or forked."));
         }
         Notice notice =
                 Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
@@ -292,7 +289,8 @@ ReplacementPlan plan = plan();
     private OperationResult resume() throws InterruptedException {
         Phase phase = run.checkpoint().phase();
         run.events().enterPhase(phase, "resuming the replacement in phase " + phase.wireName());
-        Optional<OperationResult> blockedResult = replacement.restoreRecord(stop).or(() -> phase == Phase.REMOVE ? recheckRemoval() : Optional.empty());
+        Optional<OperationResult> blockedResult =
+                replacement.restoreRecord(stop).or(() -> phase == Phase.REMOVE ? recheckRemoval() : Optional.empty());
         return blockedResult.isPresent() ? blockedResult.get() : replacement.resume();
     }
 
@@ -346,7 +344,7 @@ ReplacementPlan plan = plan();
     protected OperationResult dryRun() {
         enterDryRun();
         List<GateView> gates = gateCheck.awaitConclusive(run, () -> gateCheck.dryRun(run.request()));
-ClusterView cluster = observer.observeCluster();
+        ClusterView cluster = observer.observeCluster();
         Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
         if (configuredMember.isPresent() && cluster.members().isPresent()) {
             reportPlan(new ReplacementContext(configuredMember.get(), cluster));

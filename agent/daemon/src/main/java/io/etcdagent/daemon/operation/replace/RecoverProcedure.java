@@ -83,22 +83,13 @@ public final class RecoverProcedure extends ReplacementProcedure {
 
     @Override
     public Optional<OperationGates> admissionGates() {
-        return  Optional.of(newGateCheck());
+        return Optional.of(newGateCheck());
     }
 
     @Override
     public Operation create(OperationRun run) {
         return new RecoverOperation(
-                run,
-                localEtcd,
-                observer,
-                connections,
-                lifecycle,
-                this,
-                newGateCheck(),
-                etcd,
-                memberData,
-                stagingEtcd);
+                run, localEtcd, observer, connections, lifecycle, this, newGateCheck(), etcd, memberData, stagingEtcd);
     }
 
     private RecoverGateCheck newGateCheck() {
@@ -123,11 +114,10 @@ public final class RecoverProcedure extends ReplacementProcedure {
         if (cluster.isListStale() && !MemberReplacement.isSuperseded(checkpoint, cluster)) {
             memberData.completeInstallation(checkpoint);
             // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy(Notice.of(
-                            "Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
-                    .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
-                            + memberData.snapshotPath(checkpoint.operationId()))
-                    ));
+            return Optional.of(new PendingWork.MemberUnhealthy(
+                    Notice.of("Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
+                            .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
+                                    + memberData.snapshotPath(checkpoint.operationId()))));
         }
         return checkSuspension(checkpoint, cluster);
     }

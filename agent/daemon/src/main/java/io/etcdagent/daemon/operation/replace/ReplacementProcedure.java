@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.advice.Steps;
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
@@ -86,7 +86,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         if (stored.isPresent()) {
             coordination.record().clear(stored.get().token());
         }
-        
+
         coordination.store().write(checkpoint.afterUndo(OperationState.FAILED));
         log.warn(
                 "Operation {} on member {} ended without changing anything. To retry, run: etcd-agentctl {}",

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.assessment.LocalData;
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.assessment.RebuildSource;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -185,11 +185,10 @@ public final class RestoredData {
                     members.stream().map(StoredMember::id).collect(Collectors.toSet()),
                     findBlocker(info));
         } catch (IOException | CorruptionException e) {
-            return DataSource.unreadable(
-                    "Cannot use the source data: " + FileErrors.describe(e) + "."
-                            + (backup.isPresent() && e instanceof FileSystemException
-                                    ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
-                                    : ""));
+            return DataSource.unreadable("Cannot use the source data: " + FileErrors.describe(e) + "."
+                    + (backup.isPresent() && e instanceof FileSystemException
+                            ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
+                            : ""));
         }
     }
 
@@ -393,7 +392,9 @@ public final class RestoredData {
 
     /** Returns the ID of the cluster that {@link #restore} has created. */
     ClusterId stagedClusterId() throws IOException {
-        return LocalData.read(data().staging().walPath()).cluster().orElseThrow(() -> new IOException("The restored data has no WAL"));
+        return LocalData.read(data().staging().walPath())
+                .cluster()
+                .orElseThrow(() -> new IOException("The restored data has no WAL"));
     }
 
     /** Marks the staged data as complete. */
@@ -464,8 +465,10 @@ public final class RestoredData {
     boolean isInstalledDataLost(String oldClusterId) {
         try {
             LocalData local = LocalData.read(walDirectory());
-String actualId = local.cluster().map(ClusterId::hex).orElse(null);
-if (actualId == null || local.isAbsent()) { return local.isAbsent(); }
+            String actualId = local.cluster().map(ClusterId::hex).orElse(null);
+            if (actualId == null || local.isAbsent()) {
+                return local.isAbsent();
+            }
             return readManifest()
                     .map(RebuildManifest::clusterId)
                     .map(expectedId -> !expectedId.equals(actualId))

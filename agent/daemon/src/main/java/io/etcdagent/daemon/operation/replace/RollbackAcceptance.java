@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
@@ -18,7 +19,6 @@ import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.gates.LossGate;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
@@ -197,9 +197,7 @@ public record RollbackAcceptance(
                     + cluster.otherClusters().get(0).describe() + ".");
         }
         if (replacement.isEmpty()) {
-            if (cluster.clusterMismatch().isPresent()
-                    || cluster.isListStale()
-                    || cluster.quorum() != Quorum.SERVING) {
+            if (cluster.clusterMismatch().isPresent() || cluster.isListStale() || cluster.quorum() != Quorum.SERVING) {
                 throw notReady("The restored cluster has no quorum.");
             }
             // An acceptance would also clear findings that this agent cannot parse or show to the operator.
@@ -261,7 +259,7 @@ public record RollbackAcceptance(
                     throw refused(
                             "The members have different data: " + entry.getKey().name() + " is at revision " + revision
                                     + ", another at " + maxRevision + ". " + DATA_MISMATCH_REMEDY);
-                    }
+                }
                 maxRevision = revision;
             }
         }

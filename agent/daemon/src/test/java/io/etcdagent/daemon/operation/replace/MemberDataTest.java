@@ -50,7 +50,8 @@ class MemberDataTest {
         assumeTrue(Files.isDirectory(tmpfs) && device(tmpfs) != device(directory), "requires two file systems");
         createMemberFiles();
 
-        DataState.Movable movable = assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs).check(400 * MIB, 400 * MIB));
+        DataState.Movable movable =
+                assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs).check(400 * MIB, 400 * MIB));
 
         assertEquals((400 + 100 + 256) * MIB, movable.requiredBytes());
         assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -13,7 +14,6 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.operation.EngineFixture;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.operation.OperationCheckpoint;

@@ -77,8 +77,7 @@ class RollbackAcceptanceTest {
                         .unreachable(3)
                         .cluster()
                         .withOtherClusters(List.of(AT_LOCAL_ENDPOINT, atPeerEndpoint)))) {
-            assertThrows(
-                    RequestRefusedException.class, () -> RollbackAcceptance.selectRestoredCluster(view));
+            assertThrows(RequestRefusedException.class, () -> RollbackAcceptance.selectRestoredCluster(view));
         }
     }
 }

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.assessment.LocalData;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
