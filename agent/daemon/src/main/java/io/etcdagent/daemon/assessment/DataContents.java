@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.assessment;
 
+import java.io.IOException;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.datadir.CorruptionException;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.assessment;
 
+import java.io.IOException;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;

@@ -229,7 +229,7 @@ class MixedVersionsSimulationTest {
             assertFalse(passesGates(older));
             assertThrows(
                     RequestRefusedException.class,
-                    () -> older.call(api -> api.rollbackAcceptor().accept("op", "test", false)));
+                    () -> older.call(api -> api.rollbackAcceptor().accept("op", "test", List.of(older.name()))));
             List<NextStep> steps = call(older, api -> api.health().health()).next();
             assertTrue(steps.contains(InvalidValueScanner.COMPARE_VERSIONS), steps::toString);
             assertEquals(NextStep.Condition.OTHER, steps.get(steps.size() - 1).condition(), "the removal is optional");

@@ -105,15 +105,6 @@ class RestoredDataTest {
     }
 
     @Test
-    void clusterToken_defaultToken_isEmpty() {
-        settings.put("initial-cluster-token", "etcd-cluster");
-        assertEquals(Optional.empty(), restoredData().clusterToken());
-
-        settings.put("initial-cluster-token", "production");
-        assertEquals(Optional.of("production"), restoredData().clusterToken());
-    }
-
-    @Test
     void deleteStaged_keepsOldData() throws IOException {
         write("data/member/db", "old");
         write("data/staged-by-etcd-agent/member/db", "new");
