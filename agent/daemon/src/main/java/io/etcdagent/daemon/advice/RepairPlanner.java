@@ -52,7 +52,8 @@ public final class RepairPlanner {
             new Row(RepairPlanner::runsRestoredCluster, RepairPlanner::acceptRestore),
             new Row(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
             new Row(RepairPlanner::needsExamination, planner -> Plan.of(RepairAction.DIAGNOSE, NextStep.diagnose())),
-            new Row(RepairPlanner::canStart, RepairPlanner::start),
+            new Row(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
+new Row(RepairPlanner::canStart, RepairPlanner::start),
             new Row(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
             new Row(planner -> planner.target.members().isEmpty(), RepairPlanner::findCluster),
             new Row(
@@ -67,7 +68,7 @@ public final class RepairPlanner {
             new Row(planner -> planner.joiningMember().isPresent(), RepairPlanner::resolveJoiningMember),
             new Row(RepairPlanner::isCutOffByPeerUrl, RepairPlanner::updatePeerUrl),
             new Row(RepairPlanner::canReplace, RepairPlanner::replace),
-            new Row(RepairPlanner::hasOwnRecord, RepairPlanner::endMaintenance),
+            new Row(RepairPlanner::isUnderMaintenance, RepairPlanner::endMaintenance),
             new Row(planner -> !planner.unhealthyOthers().isEmpty(), RepairPlanner::repairOthers),
             new Row(planner -> planner.state.peerUrlChange().isPresent(), RepairPlanner::updatePeerUrl),
             new Row(planner -> planner.hasRemedy(Urgency.MINOR), RepairPlanner::fixHost),
@@ -149,6 +150,10 @@ public final class RepairPlanner {
         return Plan.of(
                 RepairAction.STOP,
                 new NextStep("To stop the restart loop, which could bootstrap an empty cluster", commands.stop()));
+    }
+
+    private Plan checkUnit() {
+        return Plan.of(RepairAction.FIX_MANUALLY, new NextStep("To check the unit", commands.status()));
     }
 
     private Plan readLog() {
@@ -246,7 +251,10 @@ public final class RepairPlanner {
                 .toList();
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
-            plan = Plan.of(RepairAction.REBUILD, rebuild("There is no quorum without this member"));
+            // A rebuild is refused while a majority of the voters is running.
+plan = state.process() == ProcessState.RUNNING
+ ? Plan.of(RepairAction.STOP, new NextStep("If etcd cannot serve with this data, stop it", commands.stop()).onlyIf(Condition.QUORUM_LOST))
+ : Plan.of(RepairAction.REBUILD, rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
             plan = readLog();
         } else {
@@ -259,11 +267,7 @@ public final class RepairPlanner {
                     .or(rebuild("Only if a majority of the members is permanently lost"));
         }
         return state.data() == Data.OTHER_CLUSTER && state.process() == ProcessState.DOWN
-                ? Plan.of(
-                                RepairAction.START,
-                                startUnit("If all members were restored from the same snapshot, run on each host")
-                                        .optional())
-                        .or(plan.steps())
+                ? plan.or(startUnit("If all members were restored from the same snapshot, run on each host instead").optional())
                 : plan;
     }
 
@@ -340,7 +344,7 @@ public final class RepairPlanner {
         if (otherRecord().isPresent()) {
             return awaitOtherHost();
         }
-        return hasOwnRecord() ? endMaintenance() : Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM));
+        return isUnderMaintenance() ? endMaintenance() : Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM));
     }
 
     /** Also true if the rolled-back voters cannot be replaced, because the quorum depends on them. */
@@ -405,22 +409,21 @@ public final class RepairPlanner {
         return plan.or(UnlockRequest.forceStep(record.operation(), record.host()));
     }
 
-    private boolean hasOwnRecord() {
-        return record().isPresent() && (isServing() || state.member().isEmpty());
+    private boolean isUnderMaintenance() {
+        return isServing() ? record().isPresent() || state.intent() != Intent.NONE : record().isPresent() && state.member().isEmpty();
     }
 
     private Plan endMaintenance() {
-        Disruption record = record().orElseThrow();
         return switch (state.intent()) {
             case KEEP_STOPPED ->
                 Plan.of(
                         RepairAction.START,
-                        record.kind() == OperationKind.REBOOT_LOCK
+                        record().filter(record -> record.kind() == OperationKind.REBOOT_LOCK).isPresent()
                                 ? new NextStep(
                                         "To release the lock without a reboot", "etcd-agentctl reboot-lock release")
                                 : Steps.START.withPurpose("To end the maintenance"));
             case OPERATING, KEEP_RUNNING -> AWAIT;
-            case NONE -> AWAIT.or(UnlockRequest.forceStep(record.operation(), record.host()));
+            case NONE -> AWAIT.or(record().map(record -> UnlockRequest.forceStep(record.operation(), record.host())).orElseThrow());
         };
     }
 
