@@ -498,7 +498,7 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     }
 
     @Override
-    public void onRebuild(WriteSet source) {
+    public void beforeRebuild(WriteSet source) {
         ledger.checkLeastLoss(source);
     }
 

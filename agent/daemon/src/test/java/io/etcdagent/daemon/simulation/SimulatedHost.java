@@ -230,12 +230,13 @@ final class SimulatedHost {
     /** Returns the high-water marks in the agent's state directory. */
     Optional<PersistedState> storedMarks() {
         String path = SimulatedDisk.STATE_DIRECTORY + "/high-water.json";
-        return disk.find(path).map(file -> {
+        return disk.find(path).flatMap(file -> {
             try {
                 String json = new String(file.content().bytes(), StandardCharsets.UTF_8);
-                return VersionedJson.read(json, PersistedState.class, path);
+                return Optional.of(VersionedJson.read(json, PersistedState.class, path));
             } catch (CoordinationException e) {
-                throw new IllegalStateException("the marks were not written atomically", e);
+                // The agent cannot use the file either.
+return Optional.empty();
             }
         });
     }

@@ -88,7 +88,7 @@ final class SimulatedOperator {
             return true;
         }
 
-        default void onRebuild(WriteSet source) {}
+        default void beforeRebuild(WriteSet source) {}
     }
 
     /**
@@ -256,10 +256,12 @@ final class SimulatedOperator {
     }
 
     private Output run(SimulatedHost host, Task task) {
-        Optional<WriteSet> source = request(task, OperationKind.REBUILD).map(request -> keptWrites(task));
+        if (request(task, OperationKind.REBUILD).map(OperationRequest::acceptLoss).isPresent()) {
+observer.beforeRebuild(keptWrites(task));
+}
         Output output = shell.run(host, task.line());
         log(host.name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
-        source.filter(writes -> output.outcome() == Outcome.SUCCEEDED).ifPresent(observer::onRebuild);
+        
         return output;
     }
 

@@ -75,7 +75,7 @@ final class WriteLedger {
     /** The writes that the cluster may lack, because an operator has accepted that. */
     private WriteSet accepted = WriteSet.EMPTY;
 
-    private WriteSet acceptedBeforeRebuild = WriteSet.EMPTY;
+    
 
     /** The writes whose loss a surviving host could tell during the repair. */
     private WriteSet evident = WriteSet.EMPTY;
@@ -220,7 +220,7 @@ final class WriteLedger {
         EtcdData newData = data.get();
         List<String> names = Objects.requireNonNullElse(checkpoint.acceptLoss(), List.of());
         checker.note(checkpoint.kind() + " on " + host.name() + " installs " + newData);
-        acceptedBeforeRebuild = accepted;
+        
         enterConsent(names, newData.writes());
         account.movedAside.ifPresent(oldData -> checkDiscarded(host, oldData, newData));
         if (checkpoint.kind() == OperationKind.REBUILD) {
@@ -296,7 +296,7 @@ final class WriteLedger {
         for (SimulatedHost host : inventory.survivingHosts()) {
             for (SimulatedHost.DataCopy copy : host.restorableCopies()) {
                 WriteSet writes = copy.data().database().writes();
-                WriteSet lost = writes.minus(source).minus(acceptedBeforeRebuild);
+                WriteSet lost = writes.minus(source).minus(accepted);
                 checker.require(
                         Invariant.LEAST_LOSS,
                         lost.isEmpty() || !writes.containsAll(source),
