@@ -414,6 +414,9 @@ plan = state.process() == ProcessState.RUNNING
     }
 
     private Plan endMaintenance() {
+if (isServing() && state.needsNewData()) {
+ return canReplace() ? replace() : repairOthers();
+}
         return switch (state.intent()) {
             case KEEP_STOPPED ->
                 Plan.of(
@@ -509,7 +512,7 @@ plan = state.process() == ProcessState.RUNNING
                                     "etcd-agentctl backup now && " + commands.stop())
                             .onlyIf(Condition.LOSS_ACCEPTED));
         }
-        if (state.intent() == Intent.NONE && otherVoters().size() < quorumSize()) {
+        if (otherVoters().size() < quorumSize() && target.alarms().isEmpty()) {
             // Unlike a stop, a removal also reduces the size of the quorum.
             return Plan.of(
                     RepairAction.REMOVE,
@@ -520,7 +523,7 @@ plan = state.process() == ProcessState.RUNNING
         }
         // The agent's own stop is refused during a maintenance, and while any other voter is unhealthy.
         String stop =
-                state.intent() == Intent.NONE && unhealthyOthers().isEmpty() ? "etcd-agentctl stop" : commands.stop();
+                state.intent() == Intent.NONE && unhealthyOthers().isEmpty() && target.alarms().isEmpty() ? "etcd-agentctl stop" : commands.stop();
         Plan plan = Plan.of(
                 RepairAction.STOP, new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command()));
         return state.data() == Data.ROLLED_BACK

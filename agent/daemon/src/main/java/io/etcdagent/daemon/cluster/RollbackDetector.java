@@ -29,7 +29,6 @@ import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.NextStep;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -880,9 +879,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     private static void logRollback(Loss loss) {
         log.error(
-                "{}. {}",
-                loss.describeMemberLoss(),
-                NextStep.diagnose().on(loss.memberName()).text());
+                "{}. For the next step, run: etcd-agentctl health", loss.describeMemberLoss());
     }
 
     /** Returns whether this agent detected the loss itself. An existing claim must not suppress local detection. */

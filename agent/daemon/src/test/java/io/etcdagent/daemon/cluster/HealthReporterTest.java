@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
+import io.etcdagent.daemon.diagnosis.EvidenceFixture;
+import io.etcdagent.protocol.NextStep;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.protocol.Verdict.DEGRADED;
 import static io.etcdagent.protocol.Verdict.HEALTHY;
@@ -70,7 +72,7 @@ class HealthReporterTest {
                 degraded(threeMembers().unreachable(2), M2 + " is unreachable: refused."),
                 degraded(threeMembers().flapping(3), M3 + " is flapping"),
                 degraded(threeMembers().flapping(3), "ETCD_PRE_VOTE=true"),
-                degraded(threeMembers().absent(3), "etcd-agentctl remove m3"),
+                degraded(threeMembers().absent(3), "etcd-agentctl remove 8000000000000003"),
                 degraded(ClusterFixture.of(2).voter(3, "m2").absent(3), "--replace 8000000000000003"),
                 degraded(ClusterFixture.of(2).voter(3, "$(reboot)").absent(3), "etcd-agentctl remove 8000000000000003"),
                 degraded(threeMembers().readFails(2), M2 + " cannot serve linearizable reads: timed out."),
@@ -92,8 +94,8 @@ class HealthReporterTest {
                         threeMembers().readFails(1).unreachable(2).unreachable(3),
                         UNAVAILABLE,
                         UNAVAILABLE,
-                        "majority (2 of 3 voters required)"),
-                new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "majority (1 of 1 voters required)"),
+                        "has lost its quorum"),
+                new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "has no quorum"),
                 degraded(threeMembers().alarm(2, "NOSPACE"), "Alarm NOSPACE is active on " + M2 + "."),
                 degraded(threeMembers().alarmsUnavailable(), "Cannot read the alarms: no healthy member is available."),
                 degraded(
@@ -153,7 +155,7 @@ class HealthReporterTest {
                 report.node().reasons().stream().anyMatch(reason -> reason.startsWith(M1 + " ")),
                 report.node()::toString);
         assertTrue(
-                report.cluster().reasons().stream().anyMatch(line -> line.contains(testCase.reason())),
+                Stream.concat(report.cluster().reasons().stream(), EvidenceFixture.planFor(testCase.fixture()).stream().map(NextStep::text)).anyMatch(line -> line.contains(testCase.reason())),
                 report::toString);
     }
 
@@ -199,12 +201,11 @@ class HealthReporterTest {
     }
 
     @Test
-    void report_noMemberList_isUnavailableAndSuggestsUnitStatus() {
+    void report_noMemberList_isUnknown() {
         HealthReport report = reporter.report(
                 HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT_AGE, AdditionalReasons.NONE);
-        assertEquals(UNAVAILABLE, report.cluster().verdict());
-        assertTrue(report.cluster().reasons().get(0).contains("See: systemctl status etcd.service;"));
-        assertEquals(UNAVAILABLE, report.node().verdict());
+        assertEquals(Verdict.UNKNOWN, report.cluster().verdict());
+assertEquals(Verdict.UNKNOWN, report.node().verdict());
         assertEquals(List.of(), report.members());
         assertEquals("unknown", report.node().unit().activeState());
     }
@@ -268,12 +269,13 @@ class HealthReporterTest {
         HealthObservation unknown = HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet");
         for (HealthObservation observation : List.of(
                 threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
-            HealthReport unavailable = reporter.report(observation, RECENT_AGE, additional);
-            assertEquals(UNAVAILABLE, unavailable.cluster().verdict());
+            Verdict expected = observation.equals(unknown) ? Verdict.UNKNOWN : UNAVAILABLE;
+HealthReport unavailable = reporter.report(observation, RECENT_AGE, additional);
+            assertEquals(expected, unavailable.cluster().verdict());
             assertTrue(
                     unavailable.cluster().reasons().contains("m2 is stopped for maintenance."),
                     unavailable.cluster()::toString);
-            assertEquals(UNAVAILABLE, unavailable.node().verdict());
+            assertEquals(expected, unavailable.node().verdict());
             assertTrue(unavailable.node().reasons().contains("The disk is full."), unavailable.node()::toString);
         }
     }

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.daemon.advice.RepairPlanner;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.assessment.LocalData;
@@ -66,12 +68,17 @@ public final class EvidenceFixture {
     private List<String> currentLog = List.of();
     private List<String> previousLog = List.of();
 
-    private EvidenceFixture(int size) {
-        cluster = ClusterFixture.withLeader(size, 2);
-    }
+    private EvidenceFixture(ClusterFixture cluster) {
+this.cluster = cluster;
+}
+
+/** Returns the steps that a health report or a refusal gives for the cluster. */
+public static List<NextStep> planFor(ClusterFixture cluster) {
+return RepairPlanner.plan(Diagnosis.assess(new EvidenceFixture(cluster).diskUnknown().evidence(), false)).steps();
+}
 
     public static EvidenceFixture of(int size) {
-        return new EvidenceFixture(size);
+        return new EvidenceFixture(ClusterFixture.withLeader(size, 2));
     }
 
     /** Returns a fixture in which m1 keeps exiting with the given status. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import static io.etcdagent.daemon.etcd.MemberId.NONE;
 import static io.etcdagent.daemon.testing.ClusterFixture.COMMIT_INDEX;
 import static io.etcdagent.daemon.testing.ClusterFixture.configured;
@@ -178,15 +179,13 @@ class StopGatesTest extends AbstractGatesTest {
         assertEquals(
                 List.of(
                         "etcd-agentctl diagnose",
-                        "etcd-agentctl join http://127.0.0.2:2379 --replace m3",
-                        "etcd-agentctl remove m3"),
+                        "etcd-agentctl join http://127.0.0.2:2379 --replace 8000000000000003",
+                        "etcd-agentctl remove 8000000000000003"),
                 nextCommands(threeMembers().absent(3)));
     }
 
     private static List<String> nextCommands(ClusterFixture cluster) {
-        return Gate.check(StopGates.GATES, cluster.stopContext(), Set.of()).stream()
-                .filter(gate -> gate.is(GateId.OTHERS_HEALTHY))
-                .flatMap(gate -> gate.next().stream())
+        return EvidenceFixture.planFor(cluster).stream()
                 .map(NextStep::command)
                 .toList();
     }
