@@ -22,6 +22,7 @@ import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
@@ -264,7 +265,11 @@ public final class AgentRoutes {
             return agent.rollbackAcceptor()
                     .accept(request.caller().name(), RequestParser.normalizeReason(body.reason()), body.acceptLoss());
         } catch (RequestRefusedException e) {
-            throw OperationsApi.toApiException(e);
+            if (!e.failedGates().isEmpty() || !e.notice().next().isEmpty()) {
+                throw OperationsApi.toApiException(e);
+            }
+            List<NextStep> plan = agent.health().health().next();
+            throw OperationsApi.toApiException(new RequestRefusedException(e.reason(), e.notice().withNext(plan)));
         }
     }
 

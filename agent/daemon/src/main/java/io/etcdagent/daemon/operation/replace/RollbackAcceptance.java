@@ -315,7 +315,6 @@ public record RollbackAcceptance(
         return new RequestRefusedException(
                 RequestRefusedException.Reason.NOT_READY,
                 Notice.of("Cannot accept the rollback.")
-                        .withDetail(reason)
-                        .withNext("To check the cluster", "etcd-agentctl health"));
+                        .withDetail(reason));
     }
 }
