@@ -53,7 +53,7 @@ public record Assessment(
         LISTED,
         /** An entry with this host's peer URL was added, but has never started. */
         UNSTARTED,
-        /** A quorum confirms that this host's member is no longer listed. */
+        /** A quorum, or a member with newer data, confirms that this host's member is no longer listed. */
         REMOVED,
         /** This host has left the cluster or never joined it, so nobody is waiting for it. */
         NONE,

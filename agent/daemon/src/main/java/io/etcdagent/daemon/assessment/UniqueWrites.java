@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.assessment;
 
+import java.util.function.ToLongFunction;
 import io.etcdagent.daemon.assessment.DataContents.Database;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
@@ -29,7 +30,13 @@ public record UniqueWrites(Level level, String evidence) {
      * @param listsHost whether one of its started members has this host's peer URL
      * @param reachedIndex the index that this agent has seen on another branch of that cluster's history, or 0
      */
-    record Target(ClusterView view, boolean listsHost, Optional<RebuildRecord> rebuild, long reachedIndex) {}
+    record Target(ClusterView view, boolean listsHost, Optional<RebuildRecord> rebuild, long reachedIndex) {
+
+/** A member that does not serve may have diverged, so its position is not the cluster's. */
+private long max(ToLongFunction<MemberStatus> position) {
+return view.servingVoters().stream().flatMap(voter -> view.status(voter.id()).stream()).mapToLong(position).max().orElse(0);
+}
+}
 
     static UniqueWrites possible(String reason) {
         return new UniqueWrites(Level.POSSIBLE, "This host may have writes that the cluster lacks: " + reason + ".");
@@ -61,7 +68,7 @@ public record UniqueWrites(Level level, String evidence) {
         boolean unrelated = unused && data.isStandalone();
         return result.level == Level.NONE
                         && !unrelated
-                        && target.reachedIndex() > target.view().maxCommitIndex()
+                        && target.reachedIndex() > target.max(MemberStatus::raftIndex)
                 ? possible("its own cluster had reached index " + target.reachedIndex())
                 : result;
     }
@@ -88,13 +95,13 @@ public record UniqueWrites(Level level, String evidence) {
 
     private static UniqueWrites compareLogs(DataContents data, boolean stopped, Target target) {
         ClusterView cluster = target.view();
-        if (data.commitIndex() > cluster.maxCommitIndex()) {
+        if (data.commitIndex() > target.max(MemberStatus::raftIndex)) {
             String reason = "it has committed index " + data.commitIndex() + ", and the cluster only "
-                    + cluster.maxCommitIndex();
+                    + target.max(MemberStatus::raftIndex);
             // A follower may lag, and a running member may have advanced since the cluster was observed.
             return stopped && cluster.leaderCommitIndex().isPresent() ? certain(reason) : possible(reason);
         }
-        long term = cluster.statuses().mapToLong(MemberStatus::raftTerm).max().orElse(0);
+        long term = target.max(MemberStatus::raftTerm);
         long lastTerm = data.log().map(WalWrites::lastTerm).orElse(0L);
         if (lastTerm > term) {
             return possible("its log has entries of a later term");

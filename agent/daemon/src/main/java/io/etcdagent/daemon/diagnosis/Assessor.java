@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.assessment.Assessment.Data;
 import io.etcdagent.daemon.assessment.Assessment.Host;
@@ -78,8 +80,16 @@ final class Assessor {
     private Optional<Member> member() {
         return evidence.localId()
                 .flatMap(context.target()::find)
-                .or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry));
-    }
+                .or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry)).or(this::findByClientUrl);
+}
+
+/** Finds the entry of a reinstalled host whose peer URL has changed. */
+private Optional<Member> findByClientUrl() {
+return evidence.localConfig().map(LocalMember::settings).flatMap(settings -> context.target().members().stream()
+.flatMap(list -> list.findByNameOrId(settings.name().value()).stream())
+.filter(member -> !context.target().isServing(member) && member.clientUrls().equals(settings.urls("advertise-client-urls").value()))
+.findFirst());
+}
 
     private Membership membership(Data data) {
         if (lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous) {
@@ -93,13 +103,19 @@ final class Assessor {
                 && (data == Data.START_BLOCKED || (evidence.localId().isEmpty() && lookUp().isPresent()))) {
             return Membership.NONE;
         }
-        if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent()) {
+        if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent() || (member.isEmpty() && isListNewerThanData())) {
             return Membership.REMOVED;
         }
         return member.isPresent() ? Membership.LISTED : Membership.UNKNOWN;
     }
 
-    private Data data() {
+    /** Without a quorum, a list that lacks this member shows a removal only if no member that could have sent it lags. */
+private boolean isListNewerThanData() {
+long listIndex = context.target().statuses().mapToLong(MemberStatus::raftIndex).min().orElse(0);
+return evidence.cluster().localId().isPresent() && evidence.disk().flatMap(DiskEvidence::wal).filter(wal -> wal.lastReplayedIndex() <= listIndex).isPresent();
+}
+
+private Data data() {
         PreflightReport preflight = context.preflight();
         if (preflight.has(Kind.VOLUME_NOT_MOUNTED)) {
             return Data.UNKNOWN;

@@ -247,7 +247,7 @@ final class Shell {
                     api -> api.rollbackAcceptor()
                             .accept(
                                     OPERATOR.name(),
-                                    accept.request().reason(),
+                                    Objects.requireNonNullElse(accept.request().reason(), ""),
                                     accept.request().acceptLoss()));
             return Output.succeeded("Accepted.", result.next());
         }

@@ -230,13 +230,12 @@ final class SimulatedHost {
     /** Returns the high-water marks in the agent's state directory. */
     Optional<PersistedState> storedMarks() {
         String path = SimulatedDisk.STATE_DIRECTORY + "/high-water.json";
-        return disk.find(path).flatMap(file -> {
+        return disk.find(path).map(file -> {
             try {
                 String json = new String(file.content().bytes(), StandardCharsets.UTF_8);
-                return Optional.of(VersionedJson.read(json, PersistedState.class, path));
+                return VersionedJson.read(json, PersistedState.class, path);
             } catch (CoordinationException e) {
-                // The agent cannot use the file either.
-return Optional.empty();
+                throw new IllegalStateException("the agent has written marks that it cannot read", e);
             }
         });
     }

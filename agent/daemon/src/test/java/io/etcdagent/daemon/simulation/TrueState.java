@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.Quorum;
@@ -108,7 +109,8 @@ record TrueState(
                         .filter(list -> !list.clusterId().equals(data.clusterId())))
                 .isPresent();
         return switch (assessment.data()) {
-            case USABLE -> stored.isPresent() && !foreign && !startBlocked;
+            // An unfinished operation removes its own start inhibitor.
+case USABLE -> stored.isPresent() && !foreign && (!startBlocked || assessment.intent() != Intent.NONE);
             // A member that has started without data has a WAL again, but none of its old entries.
             case ABSENT -> stored.isEmpty() || rolledBack;
             case ROLLED_BACK -> rolledBack;

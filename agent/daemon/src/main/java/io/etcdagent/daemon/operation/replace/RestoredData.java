@@ -202,7 +202,8 @@ public final class RestoredData {
         boolean preferBackup = backup.isPresent()
                 && (backup.get().revision() > database.revision()
                         || (isQuickToCheck() && findCorruption(Optional.empty()).isPresent()));
-        return preferBackup || !database.isReadable()
+        // A start without data leaves an empty database file, which has revision 1.
+return preferBackup || database.revision() <= 1
                 ? backup
                 : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
     }
