@@ -269,7 +269,8 @@ public final class AgentRoutes {
                 throw OperationsApi.toApiException(e);
             }
             List<NextStep> plan = agent.health().health().next();
-            throw OperationsApi.toApiException(new RequestRefusedException(e.reason(), e.notice().withNext(plan)));
+            throw OperationsApi.toApiException(
+                    new RequestRefusedException(e.reason(), e.notice().withNext(plan)));
         }
     }
 

@@ -491,7 +491,7 @@ public final class RollbackDetector implements AutoCloseable {
             return;
         }
         log.warn(
-                "The cluster's current data was accepted (unverified requester: {}): {}",
+                "The cluster's current data was accepted (unverified requester: {}). {}",
                 newAcceptance.acceptedBy(),
                 newAcceptance.reason());
         acceptance = newAcceptance;

@@ -313,40 +313,44 @@ class RebuildSimulationTest {
     }
 
     /** A member that was given up comes back with writes that the first check could not see. */
+    static void growingLossScenario(Scheduler scheduler) {
+        Outage outage = new Outage(scheduler, 3);
+        outage.loseQuorum(Lag.NONE, /* powerFailure= */ false);
+        outage.fixture.submit(outage.host, Outage.request(outage.fixture.hosts));
+        assertTrue(outage.fixture.awaitPhase(outage.host, Phase.MOVE_ASIDE));
+        outage.host.crash(Duration.ofMinutes(2));
+        outage.lostHosts.forEach(SimulatedHost::powerOn);
+        scheduler.sleep(Duration.ofSeconds(40), "write to the old cluster");
+        outage.lostHosts.get(0).powerOff();
+        scheduler.sleep(Duration.ofMinutes(3), "let the agent resume");
+
+        assertTrue(outage.hasOldData());
+    }
+
     @Test
     void resume_lossHasGrown_changesNothing() {
-        Scheduler.runMany(1, scheduler -> {
-            Outage outage = new Outage(scheduler, 3);
-            outage.loseQuorum(Lag.NONE, /* powerFailure= */ false);
-            outage.fixture.submit(outage.host, Outage.request(outage.fixture.hosts));
-            assertTrue(outage.fixture.awaitPhase(outage.host, Phase.MOVE_ASIDE));
-            outage.host.crash(Duration.ofMinutes(2));
-            outage.lostHosts.forEach(SimulatedHost::powerOn);
-            scheduler.sleep(Duration.ofSeconds(40), "write to the old cluster");
-            outage.lostHosts.get(0).powerOff();
-            scheduler.sleep(Duration.ofMinutes(3), "let the agent resume");
+        Scheduler.runMany(1, RebuildSimulationTest::growingLossScenario);
+    }
 
-            assertTrue(outage.hasOldData());
-        });
+    static void absentVotersScenario(Scheduler scheduler) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, 5);
+        SimulatedHost host = fixture.hosts.get(0);
+        fixture.hosts.subList(3, 5).forEach(SimulatedHost::powerOff);
+        fixture.settle();
+        List<String> names = List.of("host1", "host4", "host5");
+
+        assertThrows(RequestRefusedException.class, () -> acceptRollback(host, names.subList(0, 2)));
+        assertEquals(Set.of("host4", "host5"), acceptRollback(host, names));
+        assertEquals(Set.of(), acceptRollback(host, names));
+
+        fixture.hosts.get(3).powerOn();
+        fixture.settle();
+        assertFalse(fixture.node(fixture.hosts.get(3)).hasQuorum());
     }
 
     @Test
     void acceptRollback_absentVoters_areRemovedOnlyIfAllAreNamed() {
-        Scheduler.runMany(1, scheduler -> {
-            RepairFixture fixture = new RepairFixture(scheduler, 5);
-            SimulatedHost host = fixture.hosts.get(0);
-            fixture.hosts.subList(3, 5).forEach(SimulatedHost::powerOff);
-            fixture.settle();
-            List<String> names = List.of("host1", "host4", "host5");
-
-            assertThrows(RequestRefusedException.class, () -> acceptRollback(host, names.subList(0, 2)));
-            assertEquals(Set.of("host4", "host5"), acceptRollback(host, names));
-            assertEquals(Set.of(), acceptRollback(host, names));
-
-            fixture.hosts.get(3).powerOn();
-            fixture.settle();
-            assertFalse(fixture.node(fixture.hosts.get(3)).hasQuorum());
-        });
+        Scheduler.runMany(1, RebuildSimulationTest::absentVotersScenario);
     }
 
     private static Set<String> acceptRollback(SimulatedHost host, List<String> names) throws Exception {

@@ -494,6 +494,17 @@ class SafetyRulesTest {
                     Simulation.POWER_FAILURE,
                     new Mutation("gates/RebuildGates", "? backlog.committed() : 0", "? 0 : 0")),
             new Rule(
+                    "the consent to a rebuild does not cover a greater loss",
+                    Simulation.GROWING_LOSS,
+                    new Mutation(
+                            "operation/replace/RebuildOperation",
+                            "evidence.context().lostEntries() > parameters.lostEntries()",
+                            "false")),
+            new Rule(
+                    "accept-rollback removes the absent voters",
+                    Simulation.ABSENT_VOTERS,
+                    new Mutation("operation/replace/RollbackAcceptance", "remove(voter, etcd);", "")),
+            new Rule(
                     "a resumed rebuild checks its gates again",
                     Simulation.RETURNING_QUORUM,
                     new Mutation(

@@ -314,7 +314,6 @@ public record RollbackAcceptance(
     private static RequestRefusedException notReady(String reason) {
         return new RequestRefusedException(
                 RequestRefusedException.Reason.NOT_READY,
-                Notice.of("Cannot accept the rollback.")
-                        .withDetail(reason));
+                Notice.of("Cannot accept the rollback.").withDetail(reason));
     }
 }
