@@ -69,6 +69,8 @@ class SafetyRulesTest {
         SILENT_SURVIVOR,
         POWER_FAILURE,
         RETURNING_QUORUM,
+        GROWING_LOSS,
+        ABSENT_VOTERS,
         EMPTY_DIRECTORY,
         LARGE_DATABASE,
         LEARNER,
@@ -107,6 +109,8 @@ class SafetyRulesTest {
                 case SILENT_SURVIVOR -> RebuildSimulationTest::unresponsiveSurvivorScenario;
                 case POWER_FAILURE -> RebuildSimulationTest::powerFailureScenario;
                 case RETURNING_QUORUM -> RebuildSimulationTest::returningQuorumScenario;
+                case GROWING_LOSS -> RebuildSimulationTest::growingLossScenario;
+                case ABSENT_VOTERS -> RebuildSimulationTest::absentVotersScenario;
                 case EMPTY_DIRECTORY -> UnusualMemberSimulationTest::emptyDirectoryScenario;
                 case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
                 case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
