@@ -233,8 +233,7 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
                 .or(
                         state.host().rebuildSource().isPresent()
                                 ? rebuild("If no member is left")
-                                : startUnit("Only if you intend to create a new cluster")
-                                        .optional());
+                                : List.of(startUnit("Only if you intend to create a new cluster").optional()));
     }
 
     private Plan restoreQuorum() {
@@ -254,7 +253,7 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
             // A rebuild is refused while a majority of the voters is running.
 plan = state.process() == ProcessState.RUNNING
  ? Plan.of(RepairAction.STOP, new NextStep("If etcd cannot serve with this data, stop it", commands.stop()).onlyIf(Condition.QUORUM_LOST))
- : Plan.of(RepairAction.REBUILD, rebuild("There is no quorum without this member"));
+ : new Plan(RepairAction.REBUILD, rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
             plan = readLog();
         } else {
@@ -275,31 +274,34 @@ plan = state.process() == ProcessState.RUNNING
      * Selects the source that loses least: the responding member with the highest commit index, or else the best source
      * on this host. Ties go to the lowest ID, so that all hosts name the same one.
      */
-    private NextStep rebuild(String condition) {
+    private List<NextStep> rebuild(String condition) {
         Optional<Member> latest = target.statusByMember().entrySet().stream()
                 .filter(entry -> state.otherMembers().contains(entry.getKey()) || state.data() != Data.ABSENT)
-                .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) ->
-                                -entry.getValue().raftIndex())
+                .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) -> -entry.getValue().raftIndex())
                         .thenComparing(entry -> entry.getKey().id()))
                 .map(Map.Entry::getKey)
                 .filter(state.otherMembers()::contains);
-        NextStep step = latest.map(
-                        member -> Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty())
-                                .on(member.hostName()))
-                .or(() -> state.host()
-                        .rebuildSource()
-                        .map(source -> Steps.rebuild(
-                                condition + ". To rebuild from "
-                                        + (source.backup().isPresent() ? "a backup" : "this member's data")
-                                        + " at revision " + source.revision(),
-                                source.backup())))
-                .orElse(null);
-        return step != null
-                ? step.onlyIf(Condition.QUORUM_LOST)
-                : Steps.rebuild(
-                                "If no member has usable data, copy a backup to this host and run",
-                                Optional.of(Path.of("FILE")))
-                        .optional();
+        List<NextStep> steps = new ArrayList<>();
+        latest.ifPresent(member -> steps.add(
+                Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty()).on(member.hostName())));
+        // That comparison covers neither a backup nor a local member that does not respond.
+        boolean compared = latest.isPresent() && state.member().filter(target.statusByMember()::containsKey).isPresent();
+        state.host().rebuildSource().filter(source -> !compared || source.backup().isPresent())
+                .ifPresent(source -> steps.add(Steps.rebuild(
+                        (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
+                                + (source.backup().isPresent() ? "a backup" : "this member's data")
+                                + " at revision " + source.revision(),
+                        source.backup())));
+        if (steps.isEmpty()) {
+            return List.of(Steps.rebuild("If no member has usable data, copy a backup to this host and run", Optional.of(Path.of("FILE"))).optional());
+        }
+        List<Member> running = target.members().stream().flatMap(list -> list.voters().stream())
+                .filter(voter -> target.liveness(voter) == Liveness.ALIVE).toList();
+        if (!running.isEmpty() && running.size() >= quorumSize()) {
+            // A rebuild is refused while a majority of the voters is running.
+            steps.add(0, new NextStep("Only if the running members cannot form a quorum", commands.stop()).on(hosts(running)));
+        }
+        return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
     }
 
     // Alarms and lost writes

@@ -19,7 +19,7 @@ enum Exemption {
      * its term and index. The data then looks like that of a member that lags.
      */
     FORK_OVERTOOK_DATA(Invariant.LOSS_CONSENTED),
-    /** A rebuild left writes behind on a host that the source's member list does not include. They stay on its disk. */
+    /** A rebuild left writes behind on a host that is not a voter according to the local data. They stay on its disk. */
     UNKNOWN_MEMBER(Invariant.LOSS_CONSENTED),
     /** A fault deleted or rolled back the last copy. */
     LAST_COPY_DESTROYED(Invariant.WRITES_STORED),

@@ -97,12 +97,17 @@ final class SimulatedOperator {
      * @param host empty for a new host
      * @param cost the number of pauses before the task runs
      * @param first whether the command is the action of a plan rather than an alternative
+     * @param preparation the stops that precede the command in its plan, under the same condition
      */
     private record Task(
-            Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, boolean first) {
+            Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, boolean first, List<Task> preparation) {
         String key() {
             return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
-        }
+}
+
+boolean isStop() {
+return commands(this).equals(List.of(Command.Systemctl.STOP_ETCD));
+}
     }
 
     private final Scheduler scheduler;
@@ -217,7 +222,9 @@ final class SimulatedOperator {
             if (!isConfirmed(task) || !attempted.add(task.key())) {
                 continue;
             }
-            if (task.cost() > pauses) {
+            // A host that is busy has not shown yet what it could restore.
+boolean awaitsHost = task.cost() == LOSS_COST && pauses < PAUSES_WITHOUT_LOST_HOST && !inventory.survivingHosts().stream().allMatch(SimulatedHost::isIdle);
+if (task.cost() > pauses || awaitsHost) {
                 progress = Progress.BLOCKED;
                 continue;
             }
@@ -256,6 +263,7 @@ final class SimulatedOperator {
     }
 
     private Output run(SimulatedHost host, Task task) {
+task.preparation().forEach(stop -> run(stop.host().orElseThrow(), stop));
         if (request(task, OperationKind.REBUILD).map(OperationRequest::acceptLoss).isPresent()) {
 observer.beforeRebuild(keptWrites(task));
 }
@@ -415,10 +423,12 @@ observer.beforeRebuild(keptWrites(task));
                         .map(value -> value == Condition.HOST_LOST ? 1 : LOSS_COST)
                         .orElse(0);
                 boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
-                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost, first)));
-            }
-        }
-        return result;
+                List<Task> preparation = result.stream().filter(task -> !task.line().equals(line) && condition.isPresent() && task.condition().equals(condition) && task.isStop()).toList();
+targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost, first, preparation)));
+}
+}
+result.removeAll(result.stream().flatMap(task -> task.preparation().stream()).toList());
+return result;
     }
 
     private List<Optional<SimulatedHost>> targets(SimulatedHost origin, NextStep step) {

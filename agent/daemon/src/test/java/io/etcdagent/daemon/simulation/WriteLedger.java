@@ -257,14 +257,14 @@ final class WriteLedger {
         }
         Optional<EtcdData> oldData = account(host).movedAside;
         for (SimulatedHost other : accounts.keySet()) {
-            WriteSet lost = WriteSet.of(other.data()).minus(kept).minus(accepted);
+            WriteSet lost = WriteSet.of(other.data()).minus(kept).minus(account(other).givenUp);
             boolean known = other.data()
                     .flatMap(data -> oldData.filter(old -> old.clusterId().equals(data.clusterId()))
-                            .flatMap(old -> old.membership().find(data.memberId())))
+                            .filter(old -> old.membership().isVoter(data.memberId())))
                     .isPresent();
             checker.require(
                     Invariant.LOSS_CONSENTED,
-                    lost.isEmpty() || checker.exempt(Exemption.UNKNOWN_MEMBER, !known),
+                    lost.isEmpty() || (!known && accepted.containsAll(lost)) || checker.exempt(Exemption.UNKNOWN_MEMBER, !known),
                     () -> "the rebuild on " + host.name() + " gives up " + lost + " of the unnamed " + other.name());
         }
         WriteSet marked =
