@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import java.io.IOException;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -15,8 +14,10 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.datadir.testing.StoreWriter;
 import io.etcdagent.datadir.testing.WalWriter;
 import io.etcdagent.testkit.FileTree;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -147,11 +148,10 @@ final class UniqueWritesTest {
     }
 
     private void writeDatabase(int... members) throws IOException {
-        StoreWriter store = new StoreWriter().put("key", "value");
-        for (int number : members) {
-            store.member(ClusterFixture.id(number).hex());
-        }
-        saveDatabase(store.write());
+        String[] ids = Arrays.stream(members)
+                .mapToObj(number -> ClusterFixture.id(number).hex())
+                .toArray(String[]::new);
+        saveDatabase(new StoreWriter().put("key", "value").member(ids).write());
     }
 
     private void saveDatabase(byte[] bytes) throws IOException {

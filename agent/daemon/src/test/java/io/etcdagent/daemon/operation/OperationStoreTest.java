@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
@@ -35,6 +36,18 @@ class OperationStoreTest {
             store("checkpoint").write(checkpoint);
             assertEquals(Optional.of(checkpoint), store("checkpoint").read());
         }
+    }
+
+    /** Version 0.1.0 saved the cluster that a recovery had left, but not whether the old data may be deleted. */
+    @Test
+    void read_recoveryOfPreviousRelease_keepsOldData() throws Exception {
+        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.RECORD, null, null);
+        String json = VersionedJson.write(recovery.withOldDataRedundant(true));
+        Files.writeString(
+                directory.resolve("checkpoint"),
+                json.replace("\"oldDataRedundant\":true", "\"origin\":{\"clusterId\":\"c1\"}"));
+
+        assertEquals(Optional.of(recovery), store("checkpoint").read());
     }
 
     /** Treating a malformed file as "no operation is running" could leave a member down. */

@@ -12,7 +12,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Writes a database file in etcd's schema, with keys, leases and one member. Each change gets its own revision. */
+/** Writes a database file in etcd's schema, with keys, leases and members. Each change gets its own revision. */
 public final class StoreWriter {
 
     private static final String MEMBER_JSON =
@@ -24,12 +24,13 @@ public final class StoreWriter {
     private final List<Entry> meta = new ArrayList<>();
     private final Map<String, KeyState> states = new HashMap<>();
     private long revision = 1;
-    private String member = "217b5e7b1";
+    private List<String> members = List.of("217b5e7b1");
 
     private record KeyState(long createRevision, long version) {}
-    /** Sets the ID of the only member, in hexadecimal. */
-    public StoreWriter member(String id) {
-        member = id;
+
+    /** Sets the IDs of the members, in hexadecimal. */
+    public StoreWriter member(String... ids) {
+        members = List.of(ids);
         return this;
     }
 
@@ -88,7 +89,9 @@ public final class StoreWriter {
         return new BoltFileWriter(4096, 50)
                 .bucket("key", changes)
                 .bucket("lease", leases)
-                .bucket("members", List.of(new Entry(member, MEMBER_JSON)))
+                .bucket(
+                        "members",
+                        members.stream().map(id -> new Entry(id, MEMBER_JSON)).toList())
                 .bucket("meta", meta)
                 .inlineBucket("members_removed", List.of(new Entry("abcdef", "removed")))
                 .inlineBucket("cluster", List.of(new Entry("clusterVersion", "3.5.0")))
