@@ -153,7 +153,7 @@ final class HealthCommands {
             List<NextStep> steps = new ArrayList<>(view.next());
             if (disruption != null && warning != null && warning.contains(disruption.operation())) {
                 // The warning already describes the disruption and how to end it.
-                steps.removeAll(disruption.releaseSteps());
+                steps.clear();
                 disruption = null;
             }
             lines.addAll(formatMaintenance(disruption, view.rollout()));

@@ -66,7 +66,7 @@ class AgentWatchdogTest {
                 () -> notifySocket.lines(),
                 lines -> lines.stream()
                         .anyMatch(line -> line.startsWith("STATUS=")
-                                && line.contains("UNAVAILABLE: ")
+                                && line.contains("UNKNOWN: ")
                                 && line.endsWith("; etcd.service active")));
 
         blockUnitState = true;

@@ -51,7 +51,7 @@ public final class RepairPlanner {
             new Row(planner -> planner.state.cluster().isSplit(), RepairPlanner::chooseCluster),
             new Row(RepairPlanner::runsRestoredCluster, RepairPlanner::acceptRestore),
             new Row(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
-            new Row(RepairPlanner::needsExamination, planner -> Plan.of(RepairAction.DIAGNOSE, NextStep.diagnose())),
+            new Row(RepairPlanner::needsExamination, RepairPlanner::examine),
             new Row(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
 new Row(RepairPlanner::canStart, RepairPlanner::start),
             new Row(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
@@ -150,6 +150,11 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
         return Plan.of(
                 RepairAction.STOP,
                 new NextStep("To stop the restart loop, which could bootstrap an empty cluster", commands.stop()));
+    }
+
+    private Plan examine() {
+        NextStep step = NextStep.diagnose();
+        return Plan.of(RepairAction.DIAGNOSE, state.intent() == Intent.KEEP_STOPPED ? step.withPurpose("To check whether etcd can be started") : step);
     }
 
     private Plan checkUnit() {
@@ -402,7 +407,7 @@ plan = state.process() == ProcessState.RUNNING
         Plan plan = Plan.of(
                 RepairAction.DIAGNOSE,
                 NextStep.diagnose()
-                        .withPurpose("To see how the maintenance ends")
+                        .withPurpose("To see how to end the maintenance")
                         .on(record.host()));
         if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
                 .isPresent()) {

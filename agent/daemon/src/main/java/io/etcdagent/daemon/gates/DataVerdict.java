@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.UniqueWrites;
@@ -44,6 +45,6 @@ public record DataVerdict(UniqueWrites uniqueWrites, Optional<String> doubt) {
                 .findFirst()
                 .flatMap(other -> GateId.find(other.name()))
                 .map(gate::withCause)
-                .orElse(gate);
+                .orElseGet(() -> gate.passed() || doubt.isEmpty() ? gate : gate.withNext(List.of(NextStep.diagnose())));
     }
 }

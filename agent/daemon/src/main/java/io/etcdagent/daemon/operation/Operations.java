@@ -450,14 +450,11 @@ public final class Operations implements AutoCloseable {
     }
 
     private OperationResult withPlan(OperationResult result) {
-        boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
-        if (!failed || !result.notice().next().isEmpty()) {
-            return result;
+        if (!Gate.failed(result.gates()).isEmpty()) {
+            return result.withGates(withPlan(result.gates()));
         }
-        return Gate.failed(result.gates()).isEmpty()
-                ? result.withNotice(result.notice()
-                        .withNext(localEtcd.nextSteps(pendingWork().intent())))
-                : result.withGates(withPlan(result.gates()));
+        boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
+        return failed && result.notice().next().isEmpty() ? result.withNotice(result.notice().withNext(localEtcd.nextSteps(pendingWork().intent()))) : result;
     }
 
     /** Cancels an operation that has not passed its point of no return. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.rollout;
 
+import java.util.function.Function;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -10,7 +11,6 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.ClusterObserver;
-import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
@@ -60,7 +60,7 @@ public final class RolloutPlanner {
     private final RolloutStore store;
     private final AgentRegistry registry;
     private final ClusterObserver observer;
-    private final GateCheck stopGates;
+    private final Function<OperationRequest, List<GateView>> stopGates;
     private final Hooks hooks;
     private final RolloutAuthorizer authorizer;
     private final HostChecks hostChecks;
@@ -70,7 +70,7 @@ public final class RolloutPlanner {
             RolloutStore store,
             AgentRegistry registry,
             ClusterObserver observer,
-            GateCheck stopGates,
+            Function<OperationRequest, List<GateView>> stopGates,
             Hooks hooks,
             RolloutAuthorizer authorizer,
             HostChecks hostChecks,
@@ -325,7 +325,7 @@ public final class RolloutPlanner {
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
         List<String> overrides = plan.view().overrides();
-        List<GateView> gates = new ArrayList<>(stopGates.dryRun(
+        List<GateView> gates = new ArrayList<>(stopGates.apply(
                 OperationRequest.of(plan.view().kind().operation()).withOverrides(overrides)));
         GateView membersHealthy = checkMembersHealthy(cluster);
         boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);

@@ -34,15 +34,14 @@ class HealthApiTest {
     }
 
     @Test
-    void disruptionReason_recordPresent_namesCauseAndNextStep() {
+    void disruptionReason_recordPresent_namesCause() {
         assertReason(
-                "node2 (c029) on host2 is stopped for maintenance" + DETAILS
-                        + "To start it, run on host2: etcd-agentctl start",
+                "node2 (c029) on host2 is stopped for maintenance" + DETAILS.stripTrailing(),
                 present(OperationKind.STOP),
                 Duration.ZERO);
         assertReason(
                 "node2 (c029) on host2 is under maintenance" + DETAILS
-                        + "A restart is in progress. For details, run on host2: etcd-agentctl status",
+                        + "A restart is in progress.",
                 present(OperationKind.RESTART),
                 Duration.ZERO);
         assertReason(
@@ -56,7 +55,7 @@ class HealthApiTest {
         assertReason(
                 "node2 (c029) on host2 is stopped for maintenance" + DETAILS
                         + "Read timed out. The disruption record was last read 90 s ago."
-                        + " To start it, run on host2: etcd-agentctl start",
+                        ,
                 present(OperationKind.STOP),
                 Duration.ofSeconds(90),
                 "Read timed out");

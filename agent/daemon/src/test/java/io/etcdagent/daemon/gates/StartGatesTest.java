@@ -282,7 +282,7 @@ class StartGatesTest extends AbstractGatesTest {
         assertMessages(
                 cluster, GateId.SAME_MEMBER, "", "systemctl cat etcd-main.service", "etcdctl member list -w table");
         for (GateId gate : List.of(GateId.LOCAL_LINEARIZABLE_READ, GateId.APPLIED_CAUGHT_UP)) {
-            assertMessages(cluster, gate, "", "etcd-agentctl health", log);
+            assertMessages(cluster, gate, "", log);
         }
     }
 }
