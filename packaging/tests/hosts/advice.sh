@@ -127,7 +127,7 @@ scenario_advice_unique_writes_need_consent_and_are_kept() {
         assert exits_with 3 ctl host3 $command --yes && assert output_contains loss-accepted || return 1
     done
     # The agent is killed while it verifies the new member.
-    (await 60 grep -q '"phase":"verify"' "$(host_root host3)/var/lib/etcd-agent/operation.json" &&
+    (await 60 grep -qs '"phase":"verify"' "$(host_root host3)/var/lib/etcd-agent/operation.json" &&
         leases=$(lock_leases host1) && on_host host3 systemctl kill -s KILL etcd-agent && revoke_leases host1 "$leases") &
     consent=host3 follow_advice host3 diagnose && assert wait $! && assert output_contains resuming && assert output_contains 'Keep the old data' || return 1
     [[ $output != *'rm -r'* ]] || fail "a deletion is suggested" || return 1
@@ -143,7 +143,8 @@ scenario_advice_return_from_finished_upgrade() {
     playbook_upgrade && assert await 60 etcd_has_logged host2 '"cluster-version":"3.5"' && assert for_each_host kill_etcd &&
         assert for_each_host prepare_old_version &&
         consent=host1,host2,host3 run_on_terminal host1 "etcd-agentctl rebuild --backup $backup" || return 1
-    consent=host2 run_printed_step host1 'ctl join' && consent=host3 follow_advice host3 health &&
+    consent=host2 run_printed_step host2 'ctl join' && assert prints_step diagnose host3 health && assert [ "${output/Install etcd/}" = "$output" ] &&
+        assert prints_step 'ctl join' host3 diagnose && assert output_contains 'has replaced it' && consent=host3 run_printed_step host3 &&
         assert restore_cluster_state && assert all_members_run "$(release 3.4)"
 }
 
@@ -156,9 +157,11 @@ scenario_advice_first_boot_with_defaults() {
             mv /etc/default/etcd /root/settings; systemctl start etcd; mv /root/settings /etc/default/etcd
             systemctl restart etcd; systemctl start etcd-agent' || return 1
     done
-    assert await 60 prints_step 'update-peer-url --allow-outage' host1 health && follow_advice host1 health || return 1
-    for _ in 1 2; do
-        assert await 60 prints_step 'ctl join' host1 health && follow_advice host1 health || return 1
+    assert await 60 prints_step 'update-peer-url --allow-outage' host1 health && assert output_contains 'with its defaults' &&
+        run_printed_step host1 || return 1
+    # The test's clients have written to each of the clusters.
+    for name in host2 host3; do
+        assert await 60 prints_step 'ctl join' host1 health && consent=$name follow_advice host1 health || return 1
     done
     assert restore_cluster_state && assert exits_with 0 ctl host3 health
 }

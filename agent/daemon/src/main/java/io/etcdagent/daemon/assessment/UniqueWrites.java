@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.assessment;
 
-import java.util.function.ToLongFunction;
 import io.etcdagent.daemon.assessment.DataContents.Database;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
@@ -11,6 +10,7 @@ import io.etcdagent.datadir.wal.WalWrites;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
+import java.util.function.ToLongFunction;
 
 /** Whether the local data has acknowledged writes that a cluster lacks. Performs no I/O. */
 public record UniqueWrites(Level level, String evidence) {
@@ -32,11 +32,15 @@ public record UniqueWrites(Level level, String evidence) {
      */
     record Target(ClusterView view, boolean listsHost, Optional<RebuildRecord> rebuild, long reachedIndex) {
 
-/** A member that does not serve may have diverged, so its position is not the cluster's. */
-private long max(ToLongFunction<MemberStatus> position) {
-return view.servingVoters().stream().flatMap(voter -> view.status(voter.id()).stream()).mapToLong(position).max().orElse(0);
-}
-}
+        /** A member that does not serve may have diverged, so its position is not the cluster's. */
+        private long max(ToLongFunction<MemberStatus> position) {
+            return view.servingVoters().stream()
+                    .flatMap(voter -> view.status(voter.id()).stream())
+                    .mapToLong(position)
+                    .max()
+                    .orElse(0);
+        }
+    }
 
     static UniqueWrites possible(String reason) {
         return new UniqueWrites(Level.POSSIBLE, "This host may have writes that the cluster lacks: " + reason + ".");
@@ -66,9 +70,7 @@ return view.servingVoters().stream().flatMap(voter -> view.status(voter.id()).st
         }
         // Hosts that have started with etcd's defaults share a cluster ID, but no history.
         boolean unrelated = unused && data.isStandalone();
-        return result.level == Level.NONE
-                        && !unrelated
-                        && target.reachedIndex() > target.max(MemberStatus::raftIndex)
+        return result.level == Level.NONE && !unrelated && target.reachedIndex() > target.max(MemberStatus::raftIndex)
                 ? possible("its own cluster had reached index " + target.reachedIndex())
                 : result;
     }
@@ -118,7 +120,10 @@ return view.servingVoters().stream().flatMap(voter -> view.status(voter.id()).st
         // --force-new-cluster keeps the cluster ID, removes all other members, and drops uncommitted entries
         // (restartAsStandaloneNode in etcd 3.5). New writes soon hide that, so only the member lists still show it.
         if (members.stream().map(Member::id).filter(isStored).count() < 2) {
-            return possible("they have fewer than two members in common, as after --force-new-cluster");
+            return possible(
+                    data.isStandalone()
+                            ? "clients have used its etcd as a cluster of one"
+                            : "they have fewer than two members in common, as after --force-new-cluster");
         }
         // The other disks may have been rolled back unnoticed, but that always causes an election.
         boolean unchanged = lastTerm == term

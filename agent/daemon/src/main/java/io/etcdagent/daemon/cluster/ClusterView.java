@@ -48,6 +48,9 @@ public record ClusterView(
         Map<Member, TlsFailure> peerTlsFailures,
         Connectivity connectivity) {
 
+    /** The ID that etcd derives from its default peer URL and token. */
+    private static final ClusterId DEFAULT_ID = ClusterId.parse("cdf818194e3a8c32");
+
     /** Returns a builder for a view that is initially empty. */
     public static Builder builder() {
         return new Builder();
@@ -285,10 +288,17 @@ public record ClusterView(
         String prefix = isSplit()
                 ? "Two clusters are live and accept writes: " + (servingVoters().isEmpty() ? "" : "this cluster and ")
                 : "This node's cluster has no quorum, but another cluster is live: ";
+        boolean fromDefaults = otherClusters.stream()
+                .map(OtherCluster::members)
+                .anyMatch(list ->
+                        list.clusterId().equals(DEFAULT_ID) && list.members().size() == 1);
+        String cause = fromDefaults && isSplit()
+                ? " etcd first ran with its defaults there, and ignores ETCD_INITIAL_CLUSTER once it has data."
+                : "";
         return distinctOtherClusters().stream()
                 .map(OtherCluster::describe)
                 .reduce((first, next) -> first + ", " + next)
-                .map(others -> prefix + others + ".");
+                .map(others -> prefix + others + "." + cause);
     }
 
     /** Returns the members whose client port fails the TLS handshake, in member list order. */

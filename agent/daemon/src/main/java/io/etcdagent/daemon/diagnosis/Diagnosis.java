@@ -10,6 +10,7 @@ import io.etcdagent.daemon.diagnosis.Failure.Kind;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.protocol.DiagnosisId;
@@ -138,10 +139,22 @@ final class Diagnosis {
             if (relevant) {
                 matches.add(
                         finding.blocksStart() ? 0 : matches.size(),
-                        new Match(FailureCatalog.of(finding, healthy), Optional.empty(), List.of(), true));
+                        new Match(
+                                FailureCatalog.of(explain(finding, evidence), healthy),
+                                Optional.empty(),
+                                List.of(),
+                                true));
             }
         }
         return matches;
+    }
+
+    /** Data that does not belong to the successor is no sign of a wrong disk. */
+    private static PreflightFinding explain(PreflightFinding finding, Evidence evidence) {
+        return HostPreflight.checkNotRebuilt(evidence.cluster()).stream()
+                .filter(replaced -> replaced.kind() == finding.kind())
+                .findFirst()
+                .orElse(finding);
     }
 
     static DiagnosisReport of(Evidence evidence) {

@@ -190,7 +190,7 @@ public final class HostPreflight implements Preflight {
      * Checks that no rebuilt cluster has replaced this member's cluster. The old members could otherwise regain a
      * quorum alongside the new cluster.
      */
-    private static List<PreflightFinding> checkNotRebuilt(ClusterView cluster) {
+    public static List<PreflightFinding> checkNotRebuilt(ClusterView cluster) {
         return cluster.successor().stream()
                 .map(successor -> new PreflightFinding(
                         Kind.WRONG_DATA,
@@ -341,10 +341,11 @@ public final class HostPreflight implements Preflight {
     /** Returns the stored cluster version or, for a member without data, the oldest running version. */
     private static Optional<EtcdVersion> clusterVersion(NextStart nextStart, ClusterView cluster) {
         return DataCheck.storedClusterVersion(nextStart.settings())
-                // The data of another cluster is moved aside before this node joins.
+                // The data of another or a replaced cluster is moved aside before this node joins.
                 .filter(stored -> !LocalData.read(
                                 nextStart.settings().walDirectory().value())
                         .isForeignTo(cluster))
+                .filter(stored -> cluster.successor().isEmpty())
                 // A new cluster reports 3.0 until its members have agreed on a version.
                 .filter(stored -> stored.minor() > 0)
                 .or(() -> cluster.statuses()
