@@ -16,7 +16,7 @@ public record UnlockRequest(String operation, String reason, boolean force) {
     public static NextStep step(String operation, String host) {
         return new NextStep(
                         "If the member is healthy but the record remains",
-                        command(operation) + " --reason 'stale record'")
+                        command(operation) + " --reason TEXT")
                 .on(host);
     }
 
@@ -25,7 +25,7 @@ public record UnlockRequest(String operation, String reason, boolean force) {
         return new NextStep(
                         "If " + NextStep.sanitizeName(host)
                                 + " or its agent is permanently lost, or its disk was replaced during the operation",
-                        command(operation) + " --force --reason 'host lost'")
+                        command(operation) + " --force --reason TEXT")
                 .onlyIf(NextStep.Condition.HOST_LOST);
     }
 

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.assessment;
 
+import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -108,6 +109,14 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                 .filter(member -> member.name().equals(name))
                 .findFirst()
                 .filter(entry -> !entry.id().equals(respondingMember.id()));
+    }
+
+    /** Returns the entry that has this member's name and peer address, even if the port has changed since. */
+    public Optional<Member> findAtOtherPort(MemberList memberList) {
+        List<String> addresses = peerUrls.stream().map(UrlHost::of).toList();
+        return memberList.members().stream()
+                .filter(member -> member.name().equals(name) && member.peerUrls().stream().map(UrlHost::of).anyMatch(addresses::contains))
+                .findFirst();
     }
 
     public boolean sharesPeerUrl(Member member) {

@@ -341,7 +341,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 services.removal().remove(run, member.memberId());
                 return result.withNotice(result.notice()
                         .withDetail(member.label() + " was removed.")
-                        .withNext(new NextStep("To prevent its etcd from restarting", "etcd-agentctl leave --yes")
+                        .withNext(Steps.LEAVE.withPurpose("To prevent its etcd from restarting")
                                 .on(member.host())));
             } catch (EtcdException e) {
                 error = e.getMessage();
@@ -358,7 +358,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         return OperationResult.of(
                 OperationState.FAILED,
                 notice.withDetail("Cannot remove " + member.label() + ": " + error)
-                        .withNext(new NextStep("To remove it", "etcd-agentctl leave").on(member.host())));
+                        .withNext(Steps.LEAVE.withPurpose("To remove it").on(member.host())));
     }
 
     // ---- undoing ----
