@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.join;
@@ -228,9 +229,7 @@ public final class RebuildGates {
                 return fail(
                         evidence,
                         new NextStep(
-                                        "To rebuild anyway, retry after",
-                                        context.manualCommands().stop())
-                                .onlyIf(Condition.QUORUM_LOST));
+                                        "To rebuild anyway, stop etcd", context.manualCommands().stop()).onlyIf(Condition.QUORUM_LOST), Steps.rebuild("Then retry, with --backup if you used it", Optional.empty()).onlyIf(Condition.QUORUM_LOST));
             }
             return fail(evidence, "To rebuild anyway, first stop etcd on their hosts.");
         }
