@@ -60,7 +60,8 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
                     planner -> planner.target.quorum() == Quorum.UNKNOWN && planner.hasRemedy(Urgency.MINOR),
                     RepairPlanner::fixHost),
             new Row(planner -> planner.target.quorum() != Quorum.SERVING, RepairPlanner::restoreQuorum),
-            // From here on, the target cluster has a quorum.
+            new Row(planner -> planner.state.cluster().successor().filter(other -> !other.joinable()).isPresent(), RepairPlanner::repairSuccessor),
+// From here on, the target cluster has a quorum.
             new Row(planner -> planner.hasAlarm("CORRUPT"), RepairPlanner::resolveCorruption),
             new Row(planner -> planner.hasAlarm("NOSPACE"), RepairPlanner::freeSpace),
             new Row(RepairPlanner::hasLostWrites, RepairPlanner::resolveLostWrites),
@@ -127,8 +128,9 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
 
     private Plan start() {
         if (state.intent() == Intent.KEEP_RUNNING) {
-            return AWAIT;
-        }
+// An interrupted membership change waits for a quorum, which may need this member.
+return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN ? AWAIT : Plan.of(RepairAction.START, startUnit("To start etcd"));
+}
         // The agent operates only on a member that it has seen.
         return Plan.of(
                 RepairAction.START,
@@ -209,6 +211,10 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
         for (OtherCluster other : target.distinctOtherClusters()) {
+if (!other.joinable()) {
+steps.add(diagnosePeerUrl(other));
+continue;
+}
             NextStep keep = Steps.join(other.endpoint())
                     .withPurpose("To keep " + other.describe() + (steps.isEmpty() ? "" : " instead"));
             steps.add(serving.isEmpty() ? keep : keep.on(hosts(serving)));
@@ -220,7 +226,15 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
                         .optional());
     }
 
-    private boolean runsRestoredCluster() {
+    private Plan repairSuccessor() {
+return Plan.of(RepairAction.DIAGNOSE, diagnosePeerUrl(state.cluster().successor().orElseThrow()));
+}
+
+private static NextStep diagnosePeerUrl(OtherCluster other) {
+return NextStep.diagnose().withPurpose("No host can join " + other.describe() + ", whose peer URLs refuse connections. To find the cause").on(hosts(other.members().voters()));
+}
+
+private boolean runsRestoredCluster() {
         return state.cluster().replacementCluster().isPresent();
     }
 
@@ -255,10 +269,9 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
                 .toList();
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
-            // A rebuild is refused while a majority of the voters is running.
-plan = state.process() == ProcessState.RUNNING
- ? Plan.of(RepairAction.STOP, new NextStep("If etcd cannot serve with this data, stop it", commands.stop()).onlyIf(Condition.QUORUM_LOST))
- : new Plan(RepairAction.REBUILD, rebuild("There is no quorum without this member"));
+            // Only its own host can tell whether a running member still has its files.
+plan = (otherVoters().isEmpty() ? Plan.of(RepairAction.REBUILD) : diagnose("To check the remaining data", otherVoters()))
+.or(rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
             plan = readLog();
         } else {
@@ -280,8 +293,12 @@ plan = state.process() == ProcessState.RUNNING
      * on this host. Ties go to the lowest ID, so that all hosts name the same one.
      */
     private List<NextStep> rebuild(String condition) {
+boolean responds = state.member().filter(target.statusByMember()::containsKey).isPresent();
+if (responds && state.data() == Data.ABSENT) {
+return List.of(saveDeletedData(condition + ". To save the data of the running etcd for a rebuild").onlyIf(Condition.QUORUM_LOST));
+}
         Optional<Member> latest = target.statusByMember().entrySet().stream()
-                .filter(entry -> state.otherMembers().contains(entry.getKey()) || state.data() != Data.ABSENT)
+                
                 .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) -> -entry.getValue().raftIndex())
                         .thenComparing(entry -> entry.getKey().id()))
                 .map(Map.Entry::getKey)
@@ -290,8 +307,8 @@ plan = state.process() == ProcessState.RUNNING
         latest.ifPresent(member -> steps.add(
                 Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty()).on(member.hostName())));
         // That comparison covers neither a backup nor a local member that does not respond.
-        boolean compared = latest.isPresent() && state.member().filter(target.statusByMember()::containsKey).isPresent();
-        state.host().rebuildSource().filter(source -> !compared || source.backup().isPresent())
+        
+        state.host().rebuildSource().filter(source -> latest.isEmpty() || !responds || source.backup().isPresent())
                 .ifPresent(source -> steps.add(Steps.rebuild(
                         (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
                                 + (source.backup().isPresent() ? "a backup" : "this member's data")
@@ -514,9 +531,7 @@ if (isServing() && state.needsNewData()) {
         if (otherVoters().isEmpty()) {
             return Plan.of(
                     RepairAction.STOP,
-                    new NextStep(
-                                    "If the files were deleted, the running etcd has the only copy. To save it and stop etcd",
-                                    "etcd-agentctl backup now && " + commands.stop())
+                    saveDeletedData("If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
                             .onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (otherVoters().size() < quorumSize() && target.alarms().isEmpty()) {
@@ -538,7 +553,11 @@ if (isServing() && state.needsNewData()) {
                 : plan;
     }
 
-    // Other members
+    private NextStep saveDeletedData(String purpose) {
+return new NextStep(purpose, "etcd-agentctl backup now && " + commands.stop());
+}
+
+// Other members
 
     /** etcd allows one learner at a time, and an unstarted voter raises the quorum without being able to vote. */
     private Optional<Member> joiningMember() {

@@ -76,11 +76,12 @@ public record ClusterView(
      * Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID.
      *
      * @param hasKnownMember whether it contains a known current or former member of this agent's cluster
+     * @param joinable false if the peer URLs of all its voters refuse connections
      */
-    public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember) {
+public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember, boolean joinable) {
 
         public OtherCluster(URI endpoint, MemberList members) {
-            this(endpoint, members, false);
+            this(endpoint, members, false, true);
         }
 
         public String describe() {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.cluster;
 
+import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
@@ -226,7 +227,9 @@ public final class OtherClusterDetector implements AutoCloseable {
                         ? isFork(view, url, list)
                         : peers.contains(url) || isEndpoint(view, url) || hasKnownMember;
                 if (isOther) {
-                    others.add(new OtherCluster(url, list, hasKnownMember));
+                    // Several voters could not have a quorum unless one of them accepted peers.
+boolean joinable = list.voters().size() > 1 || list.voters().stream().flatMap(voter -> voter.peerUrls().stream()).anyMatch(peerUrl -> connections.probePort(peerUrl, CALL_TIMEOUT) != PortState.REFUSED);
+others.add(new OtherCluster(url, list, hasKnownMember, joinable));
                 }
             } catch (EtcdException e) {
                 log.debug("No other cluster found at {}: {}", url, e.getMessage());

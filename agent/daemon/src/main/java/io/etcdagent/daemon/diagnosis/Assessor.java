@@ -112,7 +112,7 @@ return evidence.localConfig().map(LocalMember::settings).flatMap(settings -> con
     /** Without a quorum, a list that lacks this member shows a removal only if no member that could have sent it lags. */
 private boolean isListNewerThanData() {
 long listIndex = context.target().statuses().mapToLong(MemberStatus::raftIndex).min().orElse(0);
-return evidence.cluster().localId().isPresent() && evidence.disk().flatMap(DiskEvidence::wal).filter(wal -> wal.lastReplayedIndex() <= listIndex).isPresent();
+return evidence.localId().isPresent() && evidence.disk().flatMap(DiskEvidence::wal).filter(wal -> wal.lastReplayedIndex() <= listIndex).isPresent();
 }
 
 private Data data() {
@@ -179,6 +179,12 @@ private Data data() {
 
     /** A fault that is not the cause counts only if it would also fail the next start, with whatever data. */
     private Optional<Remedy> remedy() {
+boolean settingsPending = context.preflight().peerSettings().filter(PreflightReport.PeerSettings::pending).isPresent();
+if (settingsPending && evidence.cluster().successor().isPresent()) {
+// The agent uses the settings of a running etcd, and a join refuses outdated ones.
+NextStep stop = new NextStep("To let a join use etcd's new peer URL", evidence.node().manualCommands().stop());
+return Optional.of(new Remedy(List.of(stop), Urgency.BLOCKING));
+}
         return matches.stream()
                 .flatMap(match -> {
                     Failure failure = match.failure();

@@ -231,11 +231,12 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
         if (node.isReady() && !unit.isDownAfterStop()) {
             state.plannedStop = Optional.empty();
         } else if (state.plannedStop.get() != OperationKind.STOP && unit.isStopped() && host.isPoweredOn()) {
-            state.tampered = state.tampered
-                    || (!unit.isRescueTimerArmed() && !findSuccessors(host).isEmpty());
+            // A reboot clears the timer. If the unit is disabled, the agent starts it from its checkpoint.
+boolean rebooted = unfinished(host).filter(checkpoint -> !host.bootId().equals(checkpoint.bootId())).isPresent();
+state.tampered = state.tampered || (!unit.isRescueTimerArmed() && !findSuccessors(host).isEmpty());
             checker.require(
                     Invariant.STARTED_AGAIN,
-                    unit.isRescueTimerArmed() || checker.exempt(Exemption.START_PREVENTED, state.tampered),
+                    unit.isRescueTimerArmed() || rebooted || checker.exempt(Exemption.START_PREVENTED, state.tampered),
                     () -> "nothing will start etcd on " + host.name());
         }
     }

@@ -143,12 +143,13 @@ return commands(this).equals(List.of(Command.Systemctl.STOP_ETCD));
         int pauses = 0;
         while (true) {
             observer.beforeRound();
-            boolean complete = checkHealth();
+            boolean wasIdle = areAgentsIdle();
+boolean complete = checkHealth();
             Progress progress = followSteps(pauses);
             if (progress == Progress.CHANGED) {
                 pauses = 0;
                 scheduler.sleep(CHANGE_DELAY, "let the change take effect");
-            } else if (complete && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_COST)) {
+            } else if (complete && wasIdle && areAgentsIdle() && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_COST)) {
                 // A host that is no longer a member does not keep the cluster from being healthy.
                 return;
             } else if (pauses >= maxPauses()) {
@@ -160,7 +161,11 @@ return commands(this).equals(List.of(Command.Systemctl.STOP_ETCD));
         }
     }
 
-    private int maxPauses() {
+    private boolean areAgentsIdle() {
+return inventory.survivingHosts().stream().allMatch(SimulatedHost::isIdle);
+}
+
+private int maxPauses() {
         return inventory.hosts().stream().map(SimulatedHost::name).anyMatch(this::isLostOrReinstalled)
                 ? PAUSES.size()
                 : PAUSES_WITHOUT_LOST_HOST;
@@ -223,7 +228,7 @@ return commands(this).equals(List.of(Command.Systemctl.STOP_ETCD));
                 continue;
             }
             // A host that is busy has not shown yet what it could restore.
-boolean awaitsHost = task.cost() == LOSS_COST && pauses < PAUSES_WITHOUT_LOST_HOST && !inventory.survivingHosts().stream().allMatch(SimulatedHost::isIdle);
+boolean awaitsHost = task.cost() == LOSS_COST && pauses < PAUSES_WITHOUT_LOST_HOST && !areAgentsIdle();
 if (task.cost() > pauses || awaitsHost) {
                 progress = Progress.BLOCKED;
                 continue;
@@ -282,6 +287,9 @@ observer.beforeRebuild(keptWrites(task));
 
     /** Returns the writes that the cluster would have after the task. A real operator compares the revisions. */
     private WriteSet keptWrites(Task task) {
+if (commands(task).get(0) instanceof Command.Backup) {
+return WriteSet.of(task.host().flatMap(SimulatedHost::data));
+}
         OperationRequest rebuild = request(task, OperationKind.REBUILD).orElse(null);
         if (rebuild == null) {
             return WriteSet.of(joinedCluster(task).or(this::chosenCluster).map(ServingCluster::data));
