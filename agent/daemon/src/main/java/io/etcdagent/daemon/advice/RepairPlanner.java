@@ -379,7 +379,7 @@ return List.of(saveDeletedData(condition + ". To save the data of the running et
     }
 
     private Plan resolveLostWrites() {
-        if (state.uniqueWrites().level() == Level.CERTAIN) {
+if (state.uniqueWrites().level() == Level.CERTAIN || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, Steps.ACCEPT_ROLLBACK).or(keepLocalWrites());
         }
         List<Member> down =
@@ -460,7 +460,7 @@ if (isServing() && state.needsNewData()) {
         return state.needsNewData()
                 || state.data() == Data.SUSPECT
                 || state.uniqueWrites().level() == Level.CERTAIN
-                || state.cluster().successor().isPresent();
+                || target.mayLackLocalWrites() || state.cluster().successor().isPresent();
     }
 
     private boolean needsJoin() {

@@ -277,6 +277,14 @@ public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMem
                         .findFirst());
     }
 
+    /**
+     * Returns whether the cluster is serving without acknowledged writes that the local member, which is down, may still
+     * have. Its log may then have diverged, which the positions no longer show once the cluster has overtaken it.
+     */
+    public boolean mayLackLocalWrites() {
+        return dataLoss.cluster().isPresent() && quorum() == Quorum.SERVING && localMember().filter(member -> status(member.id()).isEmpty()).isPresent();
+    }
+
     /** Returns each other cluster once, although it may be live at several endpoints. */
     public List<OtherCluster> distinctOtherClusters() {
         Map<MemberList, OtherCluster> clusters = new LinkedHashMap<>();

@@ -405,6 +405,25 @@ class AdviceSimulationTest {
     }
 
     @Test
+    void stoppedSurvivorOfReportedRollbackIsOvertaken_isNotStarted() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
+            cluster.write(cluster.host3, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents record the position");
+            cluster.host3.unit().stopManually();
+            cluster.host1.restoreDataImage(image1);
+            cluster.host2.restoreDataImage(image2);
+            cluster.fixture.await("the majority is back", cluster.fixture.node(cluster.host1)::hasQuorum);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
+            cluster.write(cluster.host1, 2 * LOST_WRITES);
+
+            assertEquals("etcd-agentctl accept-rollback", cluster.advice(cluster.host3).get(0));
+            cluster.run(cluster.host3, "start", Outcome.REFUSED);
+        });
+    }
+
+    @Test
     void survivorOfRollbackIsLevelWithLeader() {
         assertRepaired(3, cluster -> {
             cluster.rollBackMajority();
