@@ -956,10 +956,9 @@ components:
         - named: each of the named hosts.
         - other-hosts: each host of the cluster except that of this agent.
         - healthy-host: any one host whose member is healthy.
-        - latest-data: the host whose member has the latest data.
         - new-host: a host that is not a member yet.
       type: string
-      x-extensible-enum: [named, other-hosts, healthy-host, latest-data, new-host]
+      x-extensible-enum: [named, other-hosts, healthy-host, new-host]
 
     Condition:
       description: |
@@ -1367,7 +1366,7 @@ components:
          certificate-expired, certificate-authority, certificate-names, tls-rejected, member-stalled, no-quorum,
          quorum-unknown, corrupt, no-space, member-absent, member-flapping,
          clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
-         unknown-error, preflight, start-blocked, volume-not-mounted, cluster-replaced, cluster-rebuilt]
+         unknown-error, preflight, start-blocked, volume-not-mounted]
 
     RecoveryAdvice:
       description: |

@@ -85,9 +85,5 @@ public enum DiagnosisId implements WireEnum {
     // Reported by the preflight
     PREFLIGHT,
     START_BLOCKED,
-    VOLUME_NOT_MOUNTED,
-
-    // Reported when the node's original cluster has been replaced by the cluster that it would join
-    CLUSTER_REPLACED,
-    CLUSTER_REBUILT
+    VOLUME_NOT_MOUNTED
 }

@@ -50,8 +50,7 @@ public record NextStep(
         OTHER_HOSTS,
         /** Any one host whose member is healthy. */
         HEALTHY_HOST,
-        /** The host whose member has the latest data. */
-        LATEST_DATA,
+        
         /** A host that is not a member yet. */
         NEW_HOST
     }
@@ -74,7 +73,6 @@ public record NextStep(
                             : String.join(", ", hosts.subList(0, last)) + " and " + hosts.get(last);
                 case OTHER_HOSTS -> "each of the other hosts";
                 case HEALTHY_HOST -> "any host with a healthy member";
-                case LATEST_DATA -> "the host with the latest data";
                 case NEW_HOST -> "the new host";
             };
         }

@@ -198,7 +198,7 @@ class TlsDiscoveryIT {
                 this::health,
                 health -> health.node().reasons().toString().contains("private key does not match the certificate"));
 
-        assertEquals(Verdict.UNAVAILABLE, report.node().verdict());
+        assertEquals(Verdict.UNKNOWN, report.node().verdict());
         // The API starts responding shortly before the configuration problems are logged.
         Await.until(
                 "the mismatch is logged",

@@ -105,7 +105,8 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
     }
 
     private boolean isOperating() {
-        return state.intent() == Intent.OPERATING;
+        // A rebuilt cluster inherits that alarm, and its verification waits until the operator has disarmed it.
+return state.intent() == Intent.OPERATING && !(isServing() && otherVoters().isEmpty() && hasAlarm("CORRUPT"));
     }
 
     private boolean hasRemedy(Urgency urgency) {
@@ -122,8 +123,7 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
 
     /** A member with writes that a serving cluster lacks could win an election, and erase that cluster's later writes. */
     private boolean canStart() {
-        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
-                && !needsReplacement();
+        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP) && !needsReplacement() && !hasAlarm("CORRUPT");
     }
 
     private Plan start() {
@@ -283,7 +283,7 @@ plan = (otherVoters().isEmpty() ? Plan.of(RepairAction.REBUILD) : diagnose("To c
                             : diagnose("To bring back the other members, which loses no data", silent))
                     .or(rebuild("Only if a majority of the members is permanently lost"));
         }
-        return state.data() == Data.OTHER_CLUSTER && state.process() == ProcessState.DOWN
+        return (state.data() == Data.OTHER_CLUSTER || state.data() == Data.ROLLED_BACK) && state.process() == ProcessState.DOWN
                 ? plan.or(startUnit("If all members were restored from the same snapshot, run on each host instead").optional())
                 : plan;
     }
@@ -340,7 +340,7 @@ return List.of(saveDeletedData(condition + ". To save the data of the running et
                 Steps.etcdctl("When the hashes of all running members match", state, "alarm disarm")
                         .optional(),
                 Steps.RECOVER
-                        .withPurpose("Do not start the stopped member, but replace it on its host")
+                        .withPurpose("Do not start the stopped member, whose data looks intact. On its host, accept its loss with")
                         .optional(),
                 Steps.rebuild(
                                 "If there is no majority, stop all members except the one to keep, and run on its host",

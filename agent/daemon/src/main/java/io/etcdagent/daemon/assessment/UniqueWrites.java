@@ -103,7 +103,10 @@ public record UniqueWrites(Level level, String evidence) {
             // A follower may lag, and a running member may have advanced since the cluster was observed.
             return stopped && cluster.leaderCommitIndex().isPresent() ? certain(reason) : possible(reason);
         }
-        long term = target.max(MemberStatus::raftTerm);
+        if (cluster.mayLackLocalWrites()) {
+return possible("the other members have lost acknowledged writes");
+}
+long term = target.max(MemberStatus::raftTerm);
         long lastTerm = data.log().map(WalWrites::lastTerm).orElse(0L);
         if (lastTerm > term) {
             return possible("its log has entries of a later term");

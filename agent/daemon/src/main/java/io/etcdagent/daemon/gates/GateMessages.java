@@ -34,14 +34,6 @@ final class GateMessages {
         return items.stream().map(formatter).collect(Collectors.joining(", "));
     }
 
-    /** Joins items for use within a sentence, as in "a, b and c". */
-    static <T> String joinWithAnd(List<T> items, Function<T, String> formatter) {
-        int last = items.size() - 1;
-        return last < 1
-                ? join(items, formatter)
-                : join(items.subList(0, last), formatter) + " and " + formatter.apply(items.get(last));
-    }
-
     /** Joins sentences that have no final period. */
     static String joinSentences(List<String> sentences) {
         return String.join(". ", sentences) + ".";

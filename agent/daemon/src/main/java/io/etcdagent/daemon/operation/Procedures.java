@@ -62,7 +62,7 @@ public final class Procedures {
                 localEtcd,
                 StartGates.overridable(),
                 null,
-                run -> new StartOperation(run, localEtcd.unit(), observer, lifecycle)));
+                run -> new StartOperation(run, localEtcd, observer, lifecycle)));
         additional.forEach(this::register);
     }
 

@@ -1,8 +1,10 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.assessment.UniqueWrites;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.gates.PreflightGate;
-import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -20,21 +22,22 @@ final class StartOperation extends Operation {
 
     private static final Logger log = LoggerFactory.getLogger(StartOperation.class);
 
-    private final EtcdUnit unit;
+    private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
     private final MemberLifecycle lifecycle;
 
-    StartOperation(OperationRun run, EtcdUnit unit, ClusterObserver observer, MemberLifecycle lifecycle) {
+    StartOperation(OperationRun run, LocalEtcd localEtcd, ClusterObserver observer, MemberLifecycle lifecycle) {
         super(run);
-        this.unit = unit;
+        this.localEtcd = localEtcd;
         this.observer = observer;
         this.lifecycle = lifecycle;
     }
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        run.inheritBaseline(observer.observeCluster());
-        GateView gate = checkPreflight();
+        HealthObservation observation = observer.observe();
+run.inheritBaseline(observation.cluster());
+GateView gate = checkPreflight(observation);
         if (!gate.passed()) {
             return OperationResult.refused(run.request().kind(), List.of(gate));
         }
@@ -52,18 +55,23 @@ final class StartOperation extends Operation {
     @Override
     protected OperationResult dryRun() {
         enterDryRun();
-        return dryRunResult(List.of(checkPreflight()));
+        return dryRunResult(List.of(checkPreflight(observer.observe())));
     }
 
-    private GateView checkPreflight() {
+    private GateView checkPreflight(HealthObservation observation) {
         GateView gate = PreflightGate.checkStart(lifecycle.starter().runPreflight());
+        if (gate.passed() && observation.cluster().quorum() == Quorum.SERVING) {
+            // The data may have been exchanged while etcd was down, and only its whole log shows that it has diverged.
+            UniqueWrites writes = localEtcd.assess(observation).uniqueWrites();
+            gate = writes.level() == UniqueWrites.Level.CERTAIN ? GateView.fail(GateId.PREFLIGHT, writes.evidence()) : gate;
+        }
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;
     }
 
     private boolean isUnitActive() {
         try {
-            return unit.state().isActive();
+            return localEtcd.unit().state().isActive();
         } catch (UnitException ignored) {
             return false;
         }

@@ -144,10 +144,10 @@ class HealthMonitorIT {
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory)) {
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             assertEquals(
-                    Verdict.UNAVAILABLE,
+                    Verdict.UNKNOWN,
                     monitor.report(AdditionalReasons.NONE).node().verdict());
             assertEquals(
-                    Verdict.UNAVAILABLE,
+                    Verdict.UNKNOWN,
                     monitor.report(AdditionalReasons.NONE).cluster().verdict());
             HealthCheckException timeout =
                     assertThrows(HealthCheckException.class, () -> monitor.refresh(Duration.ofMillis(10)));

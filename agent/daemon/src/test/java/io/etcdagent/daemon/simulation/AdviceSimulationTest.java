@@ -424,6 +424,16 @@ class AdviceSimulationTest {
     }
 
     @Test
+    void stoppedSurvivorOfUnreportedRollbackIsAhead_isNotStarted() {
+        assertRepaired(3, cluster -> {
+            cluster.rollBackMajority();
+            cluster.host3.unit().stopManually();
+            cluster.fixture.settle();
+            cluster.run(cluster.host3, "start", Outcome.REFUSED);
+        });
+    }
+
+    @Test
     void survivorOfRollbackIsLevelWithLeader() {
         assertRepaired(3, cluster -> {
             cluster.rollBackMajority();

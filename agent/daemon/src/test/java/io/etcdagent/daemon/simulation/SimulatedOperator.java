@@ -451,8 +451,6 @@ return result;
                                 .find(name)
                                 .orElseThrow(() -> new IllegalStateException("unknown host in: " + step.text())));
             case OTHER_HOSTS -> reports.keySet().stream().filter(host -> host != origin);
-            // Only a dry run on each host shows which one has the latest data.
-            case LATEST_DATA -> reports.keySet().stream();
             case HEALTHY_HOST ->
                 reports.entrySet().stream()
                         .filter(entry -> entry.getValue().node().verdict() != Verdict.UNAVAILABLE)

@@ -394,7 +394,6 @@ final class RebuildOperation extends Operation {
      * alarm, the only effect is that joining nodes cannot determine whether their data is newer.
      */
     private void writeRebuildRecord(RebuildManifest manifest) {
-        // Agents of earlier versions ask before they discard newer data only if the record says "lossless".
         RebuildRecord record = new RebuildRecord(
                 run.node().cluster().hex(),
                 manifest.sourceRevision(),
