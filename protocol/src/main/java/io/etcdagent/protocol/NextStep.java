@@ -50,7 +50,7 @@ public record NextStep(
         OTHER_HOSTS,
         /** Any one host whose member is healthy. */
         HEALTHY_HOST,
-        
+
         /** A host that is not a member yet. */
         NEW_HOST
     }

@@ -14,9 +14,7 @@ public record UnlockRequest(String operation, String reason, boolean force) {
 
     /** Returns the step that removes the operation's disruption record through the agent on the given host. */
     public static NextStep step(String operation, String host) {
-        return new NextStep(
-                        "If the member is healthy but the record remains",
-                        command(operation) + " --reason TEXT")
+        return new NextStep("If the member is healthy but the record remains", command(operation) + " --reason TEXT")
                 .on(host);
     }
 

@@ -27,7 +27,7 @@ final class RequestOptions {
         /** Returns the reason, or throws a usage error that names {@code requiredBy} if the reason is missing. */
         String require(String requiredBy) throws CommandException {
             // Suggested commands have the placeholder, so that they do nothing if they are only pasted.
-if (reason == null || reason.isBlank() || reason.equals("TEXT")) {
+            if (reason == null || reason.isBlank() || reason.equals("TEXT")) {
                 throw CommandException.usage(requiredBy + " requires --reason, in your own words, for the audit log.");
             }
             return reason;

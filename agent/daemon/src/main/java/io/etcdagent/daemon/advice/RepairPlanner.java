@@ -53,15 +53,21 @@ public final class RepairPlanner {
             new Row(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
             new Row(RepairPlanner::needsExamination, RepairPlanner::examine),
             new Row(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
-new Row(RepairPlanner::canStart, RepairPlanner::start),
+            new Row(RepairPlanner::canStart, RepairPlanner::start),
             new Row(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
             new Row(planner -> planner.target.members().isEmpty(), RepairPlanner::findCluster),
             new Row(
                     planner -> planner.target.quorum() == Quorum.UNKNOWN && planner.hasRemedy(Urgency.MINOR),
                     RepairPlanner::fixHost),
             new Row(planner -> planner.target.quorum() != Quorum.SERVING, RepairPlanner::restoreQuorum),
-            new Row(planner -> planner.state.cluster().successor().filter(other -> !other.joinable()).isPresent(), RepairPlanner::repairSuccessor),
-// From here on, the target cluster has a quorum.
+            new Row(
+                    planner -> planner.state
+                            .cluster()
+                            .successor()
+                            .filter(other -> !other.joinable())
+                            .isPresent(),
+                    RepairPlanner::repairSuccessor),
+            // From here on, the target cluster has a quorum.
             new Row(planner -> planner.hasAlarm("CORRUPT"), RepairPlanner::resolveCorruption),
             new Row(planner -> planner.hasAlarm("NOSPACE"), RepairPlanner::freeSpace),
             new Row(RepairPlanner::hasLostWrites, RepairPlanner::resolveLostWrites),
@@ -106,7 +112,8 @@ new Row(RepairPlanner::canStart, RepairPlanner::start),
 
     private boolean isOperating() {
         // A rebuilt cluster inherits that alarm, and its verification waits until the operator has disarmed it.
-return state.intent() == Intent.OPERATING && !(isServing() && otherVoters().isEmpty() && hasAlarm("CORRUPT"));
+        return state.intent() == Intent.OPERATING
+                && !(isServing() && otherVoters().isEmpty() && hasAlarm("CORRUPT"));
     }
 
     private boolean hasRemedy(Urgency urgency) {
@@ -123,14 +130,18 @@ return state.intent() == Intent.OPERATING && !(isServing() && otherVoters().isEm
 
     /** A member with writes that a serving cluster lacks could win an election, and erase that cluster's later writes. */
     private boolean canStart() {
-        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP) && !needsReplacement() && !hasAlarm("CORRUPT");
+        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
+                && !needsReplacement()
+                && !hasAlarm("CORRUPT");
     }
 
     private Plan start() {
         if (state.intent() == Intent.KEEP_RUNNING) {
-// An interrupted membership change waits for a quorum, which may need this member.
-return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN ? AWAIT : Plan.of(RepairAction.START, startUnit("To start etcd"));
-}
+            // An interrupted membership change waits for a quorum, which may need this member.
+            return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN
+                    ? AWAIT
+                    : Plan.of(RepairAction.START, startUnit("To start etcd"));
+        }
         // The agent operates only on a member that it has seen.
         return Plan.of(
                 RepairAction.START,
@@ -156,7 +167,11 @@ return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN
 
     private Plan examine() {
         NextStep step = NextStep.diagnose();
-        return Plan.of(RepairAction.DIAGNOSE, state.intent() == Intent.KEEP_STOPPED ? step.withPurpose("To check whether etcd can be started") : step);
+        return Plan.of(
+                RepairAction.DIAGNOSE,
+                state.intent() == Intent.KEEP_STOPPED
+                        ? step.withPurpose("To check whether etcd can be started")
+                        : step);
     }
 
     private Plan checkUnit() {
@@ -211,10 +226,10 @@ return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
         for (OtherCluster other : target.distinctOtherClusters()) {
-if (!other.joinable()) {
-steps.add(diagnosePeerUrl(other));
-continue;
-}
+            if (!other.joinable()) {
+                steps.add(diagnosePeerUrl(other));
+                continue;
+            }
             NextStep keep = Steps.join(other.endpoint())
                     .withPurpose("To keep " + other.describe() + (steps.isEmpty() ? "" : " instead"));
             steps.add(serving.isEmpty() ? keep : keep.on(hosts(serving)));
@@ -227,14 +242,19 @@ continue;
     }
 
     private Plan repairSuccessor() {
-return Plan.of(RepairAction.DIAGNOSE, diagnosePeerUrl(state.cluster().successor().orElseThrow()));
-}
+        return Plan.of(
+                RepairAction.DIAGNOSE,
+                diagnosePeerUrl(state.cluster().successor().orElseThrow()));
+    }
 
-private static NextStep diagnosePeerUrl(OtherCluster other) {
-return NextStep.diagnose().withPurpose("No host can join " + other.describe() + ", whose peer URLs refuse connections. To find the cause").on(hosts(other.members().voters()));
-}
+    private static NextStep diagnosePeerUrl(OtherCluster other) {
+        return NextStep.diagnose()
+                .withPurpose("No host can join " + other.describe()
+                        + ", whose peer URLs refuse connections. To find the cause")
+                .on(hosts(other.members().voters()));
+    }
 
-private boolean runsRestoredCluster() {
+    private boolean runsRestoredCluster() {
         return state.cluster().replacementCluster().isPresent();
     }
 
@@ -252,7 +272,8 @@ private boolean runsRestoredCluster() {
                 .or(
                         state.host().rebuildSource().isPresent()
                                 ? rebuild("If no member is left")
-                                : List.of(startUnit("Only if you intend to create a new cluster").optional()));
+                                : List.of(startUnit("Only if you intend to create a new cluster")
+                                        .optional()));
     }
 
     private Plan restoreQuorum() {
@@ -270,8 +291,10 @@ private boolean runsRestoredCluster() {
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
             // Only its own host can tell whether a running member still has its files.
-plan = (otherVoters().isEmpty() ? Plan.of(RepairAction.REBUILD) : diagnose("To check the remaining data", otherVoters()))
-.or(rebuild("There is no quorum without this member"));
+            plan = (otherVoters().isEmpty()
+                            ? Plan.of(RepairAction.REBUILD)
+                            : diagnose("To check the remaining data", otherVoters()))
+                    .or(rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
             plan = readLog();
         } else {
@@ -283,8 +306,10 @@ plan = (otherVoters().isEmpty() ? Plan.of(RepairAction.REBUILD) : diagnose("To c
                             : diagnose("To bring back the other members, which loses no data", silent))
                     .or(rebuild("Only if a majority of the members is permanently lost"));
         }
-        return (state.data() == Data.OTHER_CLUSTER || state.data() == Data.ROLLED_BACK) && state.process() == ProcessState.DOWN
-                ? plan.or(startUnit("If all members were restored from the same snapshot, run on each host instead").optional())
+        return (state.data() == Data.OTHER_CLUSTER || state.data() == Data.ROLLED_BACK)
+                        && state.process() == ProcessState.DOWN
+                ? plan.or(startUnit("If all members were restored from the same snapshot, run on each host instead")
+                        .optional())
                 : plan;
     }
 
@@ -293,35 +318,49 @@ plan = (otherVoters().isEmpty() ? Plan.of(RepairAction.REBUILD) : diagnose("To c
      * on this host. Ties go to the lowest ID, so that all hosts name the same one.
      */
     private List<NextStep> rebuild(String condition) {
-boolean responds = state.member().filter(target.statusByMember()::containsKey).isPresent();
-if (responds && state.data() == Data.ABSENT) {
-return List.of(saveDeletedData(condition + ". To save the data of the running etcd for a rebuild").onlyIf(Condition.QUORUM_LOST));
-}
+        boolean responds =
+                state.member().filter(target.statusByMember()::containsKey).isPresent();
+        if (responds && state.data() == Data.ABSENT) {
+            return List.of(saveDeletedData(condition + ". To save the data of the running etcd for a rebuild")
+                    .onlyIf(Condition.QUORUM_LOST));
+        }
         Optional<Member> latest = target.statusByMember().entrySet().stream()
-                
-                .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) -> -entry.getValue().raftIndex())
+                .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) ->
+                                -entry.getValue().raftIndex())
                         .thenComparing(entry -> entry.getKey().id()))
                 .map(Map.Entry::getKey)
                 .filter(state.otherMembers()::contains);
         List<NextStep> steps = new ArrayList<>();
-        latest.ifPresent(member -> steps.add(
-                Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty()).on(member.hostName())));
+        latest.ifPresent(
+                member -> steps.add(Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty())
+                        .on(member.hostName())));
         // That comparison covers neither a backup nor a local member that does not respond.
-        
-        state.host().rebuildSource().filter(source -> latest.isEmpty() || !responds || source.backup().isPresent())
+
+        state.host()
+                .rebuildSource()
+                .filter(source ->
+                        latest.isEmpty() || !responds || source.backup().isPresent())
                 .ifPresent(source -> steps.add(Steps.rebuild(
                         (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
                                 + (source.backup().isPresent() ? "a backup" : "this member's data")
                                 + " at revision " + source.revision(),
                         source.backup())));
         if (steps.isEmpty()) {
-            return List.of(Steps.rebuild("If no member has usable data, copy a backup to this host and run", Optional.of(Path.of("FILE"))).optional());
+            return List.of(Steps.rebuild(
+                            "If no member has usable data, copy a backup to this host and run",
+                            Optional.of(Path.of("FILE")))
+                    .optional());
         }
-        List<Member> running = target.members().stream().flatMap(list -> list.voters().stream())
-                .filter(voter -> target.liveness(voter) == Liveness.ALIVE).toList();
+        List<Member> running = target.members().stream()
+                .flatMap(list -> list.voters().stream())
+                .filter(voter -> target.liveness(voter) == Liveness.ALIVE)
+                .toList();
         if (!running.isEmpty() && running.size() >= quorumSize()) {
             // A rebuild is refused while a majority of the voters is running.
-            steps.add(0, new NextStep("Only if the running members cannot form a quorum", commands.stop()).on(hosts(running)));
+            steps.add(
+                    0,
+                    new NextStep("Only if the running members cannot form a quorum", commands.stop())
+                            .on(hosts(running)));
         }
         return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
     }
@@ -340,7 +379,8 @@ return List.of(saveDeletedData(condition + ". To save the data of the running et
                 Steps.etcdctl("When the hashes of all running members match", state, "alarm disarm")
                         .optional(),
                 Steps.RECOVER
-                        .withPurpose("Do not start the stopped member, whose data looks intact. On its host, accept its loss with")
+                        .withPurpose(
+                                "Do not start the stopped member, whose data looks intact. On its host, accept its loss with")
                         .optional(),
                 Steps.rebuild(
                                 "If there is no majority, stop all members except the one to keep, and run on its host",
@@ -368,7 +408,9 @@ return List.of(saveDeletedData(condition + ". To save the data of the running et
         if (otherRecord().isPresent()) {
             return awaitOtherHost();
         }
-        return isUnderMaintenance() ? endMaintenance() : Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM));
+        return isUnderMaintenance()
+                ? endMaintenance()
+                : Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM));
     }
 
     /** Also true if the rolled-back voters cannot be replaced, because the quorum depends on them. */
@@ -379,7 +421,8 @@ return List.of(saveDeletedData(condition + ". To save the data of the running et
     }
 
     private Plan resolveLostWrites() {
-if (state.uniqueWrites().level() == Level.CERTAIN || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
+        if (state.uniqueWrites().level() == Level.CERTAIN
+                || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, Steps.ACCEPT_ROLLBACK).or(keepLocalWrites());
         }
         List<Member> down =
@@ -434,23 +477,28 @@ if (state.uniqueWrites().level() == Level.CERTAIN || (target.mayLackLocalWrites(
     }
 
     private boolean isUnderMaintenance() {
-        return isServing() ? record().isPresent() || state.intent() != Intent.NONE : record().isPresent() && state.member().isEmpty();
+        return isServing()
+                ? record().isPresent() || state.intent() != Intent.NONE
+                : record().isPresent() && state.member().isEmpty();
     }
 
     private Plan endMaintenance() {
-if (isServing() && state.needsNewData()) {
- return canReplace() ? replace() : repairOthers();
-}
+        if (isServing() && state.needsNewData()) {
+            return canReplace() ? replace() : repairOthers();
+        }
         return switch (state.intent()) {
             case KEEP_STOPPED ->
                 Plan.of(
                         RepairAction.START,
-                        record().filter(record -> record.kind() == OperationKind.REBOOT_LOCK).isPresent()
+                        record().filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
+                                        .isPresent()
                                 ? new NextStep(
                                         "To release the lock without a reboot", "etcd-agentctl reboot-lock release")
                                 : Steps.START.withPurpose("To end the maintenance"));
             case OPERATING, KEEP_RUNNING -> AWAIT;
-            case NONE -> AWAIT.or(record().map(record -> UnlockRequest.forceStep(record.operation(), record.host())).orElseThrow());
+            case NONE ->
+                AWAIT.or(record().map(record -> UnlockRequest.forceStep(record.operation(), record.host()))
+                        .orElseThrow());
         };
     }
 
@@ -460,7 +508,8 @@ if (isServing() && state.needsNewData()) {
         return state.needsNewData()
                 || state.data() == Data.SUSPECT
                 || state.uniqueWrites().level() == Level.CERTAIN
-                || target.mayLackLocalWrites() || state.cluster().successor().isPresent();
+                || target.mayLackLocalWrites()
+                || state.cluster().successor().isPresent();
     }
 
     private boolean needsJoin() {
@@ -531,7 +580,8 @@ if (isServing() && state.needsNewData()) {
         if (otherVoters().isEmpty()) {
             return Plan.of(
                     RepairAction.STOP,
-                    saveDeletedData("If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
+                    saveDeletedData(
+                                    "If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
                             .onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (otherVoters().size() < quorumSize() && target.alarms().isEmpty()) {
@@ -544,8 +594,11 @@ if (isServing() && state.needsNewData()) {
                                     + Steps.join(otherVoters()).command()));
         }
         // The agent's own stop is refused during a maintenance, and while any other voter is unhealthy.
-        String stop =
-                state.intent() == Intent.NONE && unhealthyOthers().isEmpty() && target.alarms().isEmpty() ? "etcd-agentctl stop" : commands.stop();
+        String stop = state.intent() == Intent.NONE
+                        && unhealthyOthers().isEmpty()
+                        && target.alarms().isEmpty()
+                ? "etcd-agentctl stop"
+                : commands.stop();
         Plan plan = Plan.of(
                 RepairAction.STOP, new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command()));
         return state.data() == Data.ROLLED_BACK
@@ -554,10 +607,10 @@ if (isServing() && state.needsNewData()) {
     }
 
     private NextStep saveDeletedData(String purpose) {
-return new NextStep(purpose, "etcd-agentctl backup now && " + commands.stop());
-}
+        return new NextStep(purpose, "etcd-agentctl backup now && " + commands.stop());
+    }
 
-// Other members
+    // Other members
 
     /** etcd allows one learner at a time, and an unstarted voter raises the quorum without being able to vote. */
     private Optional<Member> joiningMember() {

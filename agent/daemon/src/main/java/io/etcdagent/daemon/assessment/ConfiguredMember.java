@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.assessment;
 
-import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.UrlHost;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -115,7 +115,8 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     public Optional<Member> findAtOtherPort(MemberList memberList) {
         List<String> addresses = peerUrls.stream().map(UrlHost::of).toList();
         return memberList.members().stream()
-                .filter(member -> member.name().equals(name) && member.peerUrls().stream().map(UrlHost::of).anyMatch(addresses::contains))
+                .filter(member -> member.name().equals(name)
+                        && member.peerUrls().stream().map(UrlHost::of).anyMatch(addresses::contains))
                 .findFirst();
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.assessment;
 
-import java.io.IOException;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.datadir.CorruptionException;
@@ -9,6 +8,7 @@ import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalWrites;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.assessment;
 
-import java.io.IOException;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
@@ -9,6 +8,7 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalRecord;
+import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.NotDirectoryException;
 import java.nio.file.Path;

@@ -104,9 +104,9 @@ public record UniqueWrites(Level level, String evidence) {
             return stopped && cluster.leaderCommitIndex().isPresent() ? certain(reason) : possible(reason);
         }
         if (cluster.mayLackLocalWrites()) {
-return possible("the other members have lost acknowledged writes");
-}
-long term = target.max(MemberStatus::raftTerm);
+            return possible("the other members have lost acknowledged writes");
+        }
+        long term = target.max(MemberStatus::raftTerm);
         long lastTerm = data.log().map(WalWrites::lastTerm).orElse(0L);
         if (lastTerm > term) {
             return possible("its log has entries of a later term");

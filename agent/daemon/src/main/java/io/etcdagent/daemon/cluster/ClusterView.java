@@ -78,7 +78,7 @@ public record ClusterView(
      * @param hasKnownMember whether it contains a known current or former member of this agent's cluster
      * @param joinable false if the peer URLs of all its voters refuse connections
      */
-public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember, boolean joinable) {
+    public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember, boolean joinable) {
 
         public OtherCluster(URI endpoint, MemberList members) {
             this(endpoint, members, false, true);
@@ -282,7 +282,9 @@ public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMem
      * have. Its log may then have diverged, which the positions no longer show once the cluster has overtaken it.
      */
     public boolean mayLackLocalWrites() {
-        return dataLoss.cluster().isPresent() && quorum() == Quorum.SERVING && localMember().filter(member -> status(member.id()).isEmpty()).isPresent();
+        return dataLoss.cluster().isPresent()
+                && quorum() == Quorum.SERVING
+                && localMember().filter(member -> status(member.id()).isEmpty()).isPresent();
     }
 
     /** Returns each other cluster once, although it may be live at several endpoints. */

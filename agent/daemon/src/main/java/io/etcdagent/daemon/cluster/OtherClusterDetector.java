@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
@@ -11,6 +10,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -228,8 +228,12 @@ public final class OtherClusterDetector implements AutoCloseable {
                         : peers.contains(url) || isEndpoint(view, url) || hasKnownMember;
                 if (isOther) {
                     // Several voters could not have a quorum unless one of them accepted peers.
-boolean joinable = list.voters().size() > 1 || list.voters().stream().flatMap(voter -> voter.peerUrls().stream()).anyMatch(peerUrl -> connections.probePort(peerUrl, CALL_TIMEOUT) != PortState.REFUSED);
-others.add(new OtherCluster(url, list, hasKnownMember, joinable));
+                    boolean joinable = list.voters().size() > 1
+                            || list.voters().stream()
+                                    .flatMap(voter -> voter.peerUrls().stream())
+                                    .anyMatch(peerUrl ->
+                                            connections.probePort(peerUrl, CALL_TIMEOUT) != PortState.REFUSED);
+                    others.add(new OtherCluster(url, list, hasKnownMember, joinable));
                 }
             } catch (EtcdException e) {
                 log.debug("No other cluster found at {}: {}", url, e.getMessage());

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.assessment.Assessment.Data;
 import io.etcdagent.daemon.assessment.Assessment.Host;
@@ -14,8 +12,10 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.diagnosis.Diagnosis.Match;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.UnitState;
@@ -80,16 +80,22 @@ final class Assessor {
     private Optional<Member> member() {
         return evidence.localId()
                 .flatMap(context.target()::find)
-                .or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry)).or(this::findByClientUrl);
-}
+                .or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry))
+                .or(this::findByClientUrl);
+    }
 
-/** Finds the entry of a reinstalled host whose peer URL has changed. */
-private Optional<Member> findByClientUrl() {
-return evidence.localConfig().map(LocalMember::settings).flatMap(settings -> context.target().members().stream()
-.flatMap(list -> list.findByNameOrId(settings.name().value()).stream())
-.filter(member -> !context.target().isServing(member) && member.clientUrls().equals(settings.urls("advertise-client-urls").value()))
-.findFirst());
-}
+    /** Finds the entry of a reinstalled host whose peer URL has changed. */
+    private Optional<Member> findByClientUrl() {
+        return evidence.localConfig()
+                .map(LocalMember::settings)
+                .flatMap(settings -> context.target().members().stream()
+                        .flatMap(list -> list.findByNameOrId(settings.name().value()).stream())
+                        .filter(member -> !context.target().isServing(member)
+                                && member.clientUrls()
+                                        .equals(settings.urls("advertise-client-urls")
+                                                .value()))
+                        .findFirst());
+    }
 
     private Membership membership(Data data) {
         if (lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous) {
@@ -103,19 +109,28 @@ return evidence.localConfig().map(LocalMember::settings).flatMap(settings -> con
                 && (data == Data.START_BLOCKED || (evidence.localId().isEmpty() && lookUp().isPresent()))) {
             return Membership.NONE;
         }
-        if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent() || (member.isEmpty() && isListNewerThanData())) {
+        if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent()
+                || (member.isEmpty() && isListNewerThanData())) {
             return Membership.REMOVED;
         }
         return member.isPresent() ? Membership.LISTED : Membership.UNKNOWN;
     }
 
     /** Without a quorum, a list that lacks this member shows a removal only if no member that could have sent it lags. */
-private boolean isListNewerThanData() {
-long listIndex = context.target().statuses().mapToLong(MemberStatus::raftIndex).min().orElse(0);
-return evidence.localId().isPresent() && evidence.disk().flatMap(DiskEvidence::wal).filter(wal -> wal.lastReplayedIndex() <= listIndex).isPresent();
-}
+    private boolean isListNewerThanData() {
+        long listIndex = context.target()
+                .statuses()
+                .mapToLong(MemberStatus::raftIndex)
+                .min()
+                .orElse(0);
+        return evidence.localId().isPresent()
+                && evidence.disk()
+                        .flatMap(DiskEvidence::wal)
+                        .filter(wal -> wal.lastReplayedIndex() <= listIndex)
+                        .isPresent();
+    }
 
-private Data data() {
+    private Data data() {
         PreflightReport preflight = context.preflight();
         if (preflight.has(Kind.VOLUME_NOT_MOUNTED)) {
             return Data.UNKNOWN;
@@ -179,12 +194,17 @@ private Data data() {
 
     /** A fault that is not the cause counts only if it would also fail the next start, with whatever data. */
     private Optional<Remedy> remedy() {
-boolean settingsPending = context.preflight().peerSettings().filter(PreflightReport.PeerSettings::pending).isPresent();
-if (settingsPending && evidence.cluster().successor().isPresent()) {
-// The agent uses the settings of a running etcd, and a join refuses outdated ones.
-NextStep stop = new NextStep("To let a join use etcd's new peer URL", evidence.node().manualCommands().stop());
-return Optional.of(new Remedy(List.of(stop), Urgency.BLOCKING));
-}
+        boolean settingsPending = context.preflight()
+                .peerSettings()
+                .filter(PreflightReport.PeerSettings::pending)
+                .isPresent();
+        if (settingsPending && evidence.cluster().successor().isPresent()) {
+            // The agent uses the settings of a running etcd, and a join refuses outdated ones.
+            NextStep stop = new NextStep(
+                    "To let a join use etcd's new peer URL",
+                    evidence.node().manualCommands().stop());
+            return Optional.of(new Remedy(List.of(stop), Urgency.BLOCKING));
+        }
         return matches.stream()
                 .flatMap(match -> {
                     Failure failure = match.failure();

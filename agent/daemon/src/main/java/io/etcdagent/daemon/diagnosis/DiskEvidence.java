@@ -224,8 +224,11 @@ record DiskEvidence(
         return ConditionResult.metIfPresent(evidence.disk()
                 .flatMap(disk -> disk.walOwner(evidence.cluster()))
                 .filter(owner -> !evidence.isLocal(owner))
-// A new member that has not responded yet is known only by its peer URL.
-.filter(owner -> evidence.cluster().find(owner).filter(evidence::hasLocalPeerUrl).isEmpty())
+                // A new member that has not responded yet is known only by its peer URL.
+                .filter(owner -> evidence.cluster()
+                        .find(owner)
+                        .filter(evidence::hasLocalPeerUrl)
+                        .isEmpty())
                 .map(owner -> "The WAL belongs to member "
                         + evidence.cluster().label(owner)
                         + ", but this node should run "

@@ -130,7 +130,8 @@ final class FailureCatalog {
                     .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
-                    .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance)).unless(ClusterEvidence::lostWrites)
+                    .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
+                    .unless(ClusterEvidence::lostWrites)
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
                     .build("Do not replace the member only because it is stopped.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationRequest;
 import java.util.List;
 import java.util.Optional;

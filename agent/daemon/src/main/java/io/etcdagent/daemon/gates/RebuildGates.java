@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.advice.Steps;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.join;
@@ -9,6 +8,7 @@ import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
+import io.etcdagent.daemon.advice.Steps;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
@@ -229,7 +229,11 @@ public final class RebuildGates {
                 return fail(
                         evidence,
                         new NextStep(
-                                        "To rebuild anyway, stop etcd", context.manualCommands().stop()).onlyIf(Condition.QUORUM_LOST), Steps.rebuild("Then retry, with --backup if you used it", Optional.empty()).onlyIf(Condition.QUORUM_LOST));
+                                        "To rebuild anyway, stop etcd",
+                                        context.manualCommands().stop())
+                                .onlyIf(Condition.QUORUM_LOST),
+                        Steps.rebuild("Then retry, with --backup if you used it", Optional.empty())
+                                .onlyIf(Condition.QUORUM_LOST));
             }
             return fail(evidence, "To rebuild anyway, first stop etcd on their hosts.");
         }

@@ -454,7 +454,10 @@ public final class Operations implements AutoCloseable {
             return result.withGates(withPlan(result.gates()));
         }
         boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
-        return failed && result.notice().next().isEmpty() ? result.withNotice(result.notice().withNext(localEtcd.nextSteps(pendingWork().intent()))) : result;
+        return failed && result.notice().next().isEmpty()
+                ? result.withNotice(result.notice()
+                        .withNext(localEtcd.nextSteps(pendingWork().intent())))
+                : result;
     }
 
     /** Cancels an operation that has not passed its point of no return. */

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.assessment.UniqueWrites;
+import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.gates.PreflightGate;
@@ -36,8 +36,8 @@ final class StartOperation extends Operation {
     @Override
     protected OperationResult run() throws InterruptedException {
         HealthObservation observation = observer.observe();
-run.inheritBaseline(observation.cluster());
-GateView gate = checkPreflight(observation);
+        run.inheritBaseline(observation.cluster());
+        GateView gate = checkPreflight(observation);
         if (!gate.passed()) {
             return OperationResult.refused(run.request().kind(), List.of(gate));
         }
@@ -63,7 +63,9 @@ GateView gate = checkPreflight(observation);
         if (gate.passed() && observation.cluster().quorum() == Quorum.SERVING) {
             // The data may have been exchanged while etcd was down, and only its whole log shows that it has diverged.
             UniqueWrites writes = localEtcd.assess(observation).uniqueWrites();
-            gate = writes.level() == UniqueWrites.Level.CERTAIN ? GateView.fail(GateId.PREFLIGHT, writes.evidence()) : gate;
+            gate = writes.level() == UniqueWrites.Level.CERTAIN
+                    ? GateView.fail(GateId.PREFLIGHT, writes.evidence())
+                    : gate;
         }
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;

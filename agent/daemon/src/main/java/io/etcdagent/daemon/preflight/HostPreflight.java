@@ -126,9 +126,12 @@ public final class HostPreflight implements Preflight {
             }
         }
         findings.addAll(checkNotRebuilt(cluster));
-if (cluster.mayLackLocalWrites()) {
-findings.add(new PreflightFinding(Kind.CLUSTER_ROLLED_BACK, "The cluster has lost writes that this member may have, so it could serve other data or erase later writes.", List.of()));
-}
+        if (cluster.mayLackLocalWrites()) {
+            findings.add(new PreflightFinding(
+                    Kind.CLUSTER_ROLLED_BACK,
+                    "The cluster has lost writes that this member may have, so it could serve other data or erase later writes.",
+                    List.of()));
+        }
         return new PreflightReport(findings, peerSettings);
     }
 

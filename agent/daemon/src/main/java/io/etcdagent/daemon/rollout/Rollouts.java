@@ -103,7 +103,14 @@ public final class Rollouts implements AutoCloseable {
         this.time = time;
         this.loop = new Loop("rollout", this::poll, time);
         this.planner = new RolloutPlanner(
-                store, registry, observer, request -> operations.withPlan(stopGates.dryRun(request)), hookRunner.hooks(), authorizer, hostChecks, time);
+                store,
+                registry,
+                observer,
+                request -> operations.withPlan(stopGates.dryRun(request)),
+                hookRunner.hooks(),
+                authorizer,
+                hostChecks,
+                time);
         this.worker = new RolloutWorker(
                 store,
                 registry,

@@ -278,7 +278,10 @@ final class RepairPlannerTest {
         }
         String command = line.split(" ", 3)[1];
         if (command.equals("start")
-                && (state.needsNewData() || (world.incident() == Incident.LOST_WRITES && state.quorum() == Quorum.SERVING && world.isListed())
+                && (state.needsNewData()
+                        || (world.incident() == Incident.LOST_WRITES
+                                && state.quorum() == Quorum.SERVING
+                                && world.isListed())
                         || state.cluster().successor().isPresent()
                         || state.uniqueWrites().level() == Level.CERTAIN)) {
             return Optional.of("a harmful start is suggested");

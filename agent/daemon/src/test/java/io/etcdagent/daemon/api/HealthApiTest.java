@@ -40,8 +40,7 @@ class HealthApiTest {
                 present(OperationKind.STOP),
                 Duration.ZERO);
         assertReason(
-                "node2 (c029) on host2 is under maintenance" + DETAILS
-                        + "A restart is in progress.",
+                "node2 (c029) on host2 is under maintenance" + DETAILS + "A restart is in progress.",
                 present(OperationKind.RESTART),
                 Duration.ZERO);
         assertReason(
@@ -54,8 +53,7 @@ class HealthApiTest {
     void disruptionReason_readFailed_reportsAge() {
         assertReason(
                 "node2 (c029) on host2 is stopped for maintenance" + DETAILS
-                        + "Read timed out. The disruption record was last read 90 s ago."
-                        ,
+                        + "Read timed out. The disruption record was last read 90 s ago.",
                 present(OperationKind.STOP),
                 Duration.ofSeconds(90),
                 "Read timed out");

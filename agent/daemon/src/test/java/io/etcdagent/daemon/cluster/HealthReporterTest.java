@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.diagnosis.EvidenceFixture;
-import io.etcdagent.protocol.NextStep;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.protocol.Verdict.DEGRADED;
 import static io.etcdagent.protocol.Verdict.HEALTHY;
@@ -12,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -24,6 +23,7 @@ import io.etcdagent.protocol.HealthReport.ExternalChange;
 import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.time.Instant;
@@ -155,7 +155,11 @@ class HealthReporterTest {
                 report.node().reasons().stream().anyMatch(reason -> reason.startsWith(M1 + " ")),
                 report.node()::toString);
         assertTrue(
-                Stream.concat(report.cluster().reasons().stream(), EvidenceFixture.planFor(testCase.fixture()).stream().map(NextStep::text)).anyMatch(line -> line.contains(testCase.reason())),
+                Stream.concat(
+                                report.cluster().reasons().stream(),
+                                EvidenceFixture.planFor(testCase.fixture()).stream()
+                                        .map(NextStep::text))
+                        .anyMatch(line -> line.contains(testCase.reason())),
                 report::toString);
     }
 
@@ -205,7 +209,7 @@ class HealthReporterTest {
         HealthReport report = reporter.report(
                 HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(Verdict.UNKNOWN, report.cluster().verdict());
-assertEquals(Verdict.UNKNOWN, report.node().verdict());
+        assertEquals(Verdict.UNKNOWN, report.node().verdict());
         assertEquals(List.of(), report.members());
         assertEquals("unknown", report.node().unit().activeState());
     }
@@ -270,7 +274,7 @@ assertEquals(Verdict.UNKNOWN, report.node().verdict());
         for (HealthObservation observation : List.of(
                 threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
             Verdict expected = observation.equals(unknown) ? Verdict.UNKNOWN : UNAVAILABLE;
-HealthReport unavailable = reporter.report(observation, RECENT_AGE, additional);
+            HealthReport unavailable = reporter.report(observation, RECENT_AGE, additional);
             assertEquals(expected, unavailable.cluster().verdict());
             assertTrue(
                     unavailable.cluster().reasons().contains("m2 is stopped for maintenance."),

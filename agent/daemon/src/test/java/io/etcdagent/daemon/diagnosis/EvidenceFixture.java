@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.advice.RepairPlanner;
 import io.etcdagent.daemon.assessment.Assessment;
 import io.etcdagent.daemon.assessment.Assessment.Intent;
@@ -26,6 +25,7 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -69,13 +69,15 @@ public final class EvidenceFixture {
     private List<String> previousLog = List.of();
 
     private EvidenceFixture(ClusterFixture cluster) {
-this.cluster = cluster;
-}
+        this.cluster = cluster;
+    }
 
-/** Returns the steps that a health report or a refusal gives for the cluster. */
-public static List<NextStep> planFor(ClusterFixture cluster) {
-return RepairPlanner.plan(Diagnosis.assess(new EvidenceFixture(cluster).diskUnknown().evidence(), false)).steps();
-}
+    /** Returns the steps that a health report or a refusal gives for the cluster. */
+    public static List<NextStep> planFor(ClusterFixture cluster) {
+        return RepairPlanner.plan(Diagnosis.assess(
+                        new EvidenceFixture(cluster).diskUnknown().evidence(), false))
+                .steps();
+    }
 
     public static EvidenceFixture of(int size) {
         return new EvidenceFixture(ClusterFixture.withLeader(size, 2));

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import static io.etcdagent.daemon.etcd.MemberId.NONE;
 import static io.etcdagent.daemon.testing.ClusterFixture.COMMIT_INDEX;
 import static io.etcdagent.daemon.testing.ClusterFixture.configured;
@@ -8,6 +7,7 @@ import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
@@ -185,9 +185,7 @@ class StopGatesTest extends AbstractGatesTest {
     }
 
     private static List<String> nextCommands(ClusterFixture cluster) {
-        return EvidenceFixture.planFor(cluster).stream()
-                .map(NextStep::command)
-                .toList();
+        return EvidenceFixture.planFor(cluster).stream().map(NextStep::command).toList();
     }
 
     private static Stream<GateCase> outageCases() {

@@ -418,7 +418,9 @@ class AdviceSimulationTest {
             cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
             cluster.write(cluster.host1, 2 * LOST_WRITES);
 
-            assertEquals("etcd-agentctl accept-rollback", cluster.advice(cluster.host3).get(0));
+            assertEquals(
+                    "etcd-agentctl accept-rollback",
+                    cluster.advice(cluster.host3).get(0));
             cluster.run(cluster.host3, "start", Outcome.REFUSED);
         });
     }

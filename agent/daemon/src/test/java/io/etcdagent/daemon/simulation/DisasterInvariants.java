@@ -232,8 +232,11 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
             state.plannedStop = Optional.empty();
         } else if (state.plannedStop.get() != OperationKind.STOP && unit.isStopped() && host.isPoweredOn()) {
             // A reboot clears the timer. If the unit is disabled, the agent starts it from its checkpoint.
-boolean rebooted = unfinished(host).filter(checkpoint -> !host.bootId().equals(checkpoint.bootId())).isPresent();
-state.tampered = state.tampered || (!unit.isRescueTimerArmed() && !findSuccessors(host).isEmpty());
+            boolean rebooted = unfinished(host)
+                    .filter(checkpoint -> !host.bootId().equals(checkpoint.bootId()))
+                    .isPresent();
+            state.tampered = state.tampered
+                    || (!unit.isRescueTimerArmed() && !findSuccessors(host).isEmpty());
             checker.require(
                     Invariant.STARTED_AGAIN,
                     unit.isRescueTimerArmed() || rebooted || checker.exempt(Exemption.START_PREVENTED, state.tampered),

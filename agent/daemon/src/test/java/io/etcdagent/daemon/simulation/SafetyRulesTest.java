@@ -50,7 +50,7 @@ class SafetyRulesTest {
     private static final String ROW_FORMAT = "%-68s %9s  %s%n";
 
     private enum Simulation {
-DISASTERS,
+        DISASTERS,
         AGENTS,
         ABORTED_RESTART,
         FROZEN_AGENT,
@@ -92,7 +92,7 @@ DISASTERS,
         private Scheduler.Scenario scenario() {
             return switch (this) {
                 case DISASTERS -> scheduler -> DisasterSchedule.run(scheduler, new Statistics());
-case AGENTS -> AgentSimulationTest::randomFaultsScenario;
+                case AGENTS -> AgentSimulationTest::randomFaultsScenario;
                 case ABORTED_RESTART -> AgentSimulationTest::abortedRestartScenario;
                 case FROZEN_AGENT -> AgentSimulationTest::frozenAgentScenario;
                 case RARE_FAULTS -> AgentSimulationTest::rareFaultsScenario;
@@ -539,13 +539,35 @@ case AGENTS -> AgentSimulationTest::randomFaultsScenario;
                     new Mutation("cluster/OtherClusterDetector", "view.withOtherClusters(search(view, urls))", "view")),
 
             // The rules against a loss of writes, in schedules that are not written for them.
-new Rule("loss: a consent must name every member", Simulation.DISASTERS, new Mutation("gates/LossGate", "&& accepted.containsAll(members)", "")),
-new Rule("loss: a rebuild asks for the voters that do not respond", Simulation.DISASTERS, new Mutation("gates/RebuildGates", "|| (peer.voter() && peer.commitIndex().isEmpty())", "")),
-new Rule("loss: unique writes are not replaced without consent", Simulation.DISASTERS, new Mutation("gates/DataVerdict", "return uniqueWrites.level() == UniqueWrites.Level.NONE &&", "return")),
-new Rule("loss: the data of another cluster may have unique writes", Simulation.DISASTERS, new Mutation("assessment/UniqueWrites", "? compareWithSource(data, target)", "? NONE")),
-new Rule("loss: a cluster that is behind its mark is reported", Simulation.DISASTERS, new Mutation("cluster/RollbackDetector", "lostWrites = loss;", "")),
-new Rule("loss: an older backup is not suggested for a rebuild", Simulation.DISASTERS, new Mutation("operation/replace/RestoredData", "backup.get().revision() > database.revision()", "true")),
-// Members in unusual states.
+            new Rule(
+                    "loss: a consent must name every member",
+                    Simulation.DISASTERS,
+                    new Mutation("gates/LossGate", "&& accepted.containsAll(members)", "")),
+            new Rule(
+                    "loss: a rebuild asks for the voters that do not respond",
+                    Simulation.DISASTERS,
+                    new Mutation("gates/RebuildGates", "|| (peer.voter() && peer.commitIndex().isEmpty())", "")),
+            new Rule(
+                    "loss: unique writes are not replaced without consent",
+                    Simulation.DISASTERS,
+                    new Mutation(
+                            "gates/DataVerdict",
+                            "return uniqueWrites.level() == UniqueWrites.Level.NONE &&",
+                            "return")),
+            new Rule(
+                    "loss: the data of another cluster may have unique writes",
+                    Simulation.DISASTERS,
+                    new Mutation("assessment/UniqueWrites", "? compareWithSource(data, target)", "? NONE")),
+            new Rule(
+                    "loss: a cluster that is behind its mark is reported",
+                    Simulation.DISASTERS,
+                    new Mutation("cluster/RollbackDetector", "lostWrites = loss;", "")),
+            new Rule(
+                    "loss: an older backup is not suggested for a rebuild",
+                    Simulation.DISASTERS,
+                    new Mutation(
+                            "operation/replace/RestoredData", "backup.get().revision() > database.revision()", "true")),
+            // Members in unusual states.
             new Rule(
                     "etcd is not started on an empty directory",
                     Simulation.EMPTY_DIRECTORY,

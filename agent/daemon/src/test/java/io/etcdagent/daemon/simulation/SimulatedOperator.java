@@ -100,14 +100,19 @@ final class SimulatedOperator {
      * @param preparation the stops that precede the command in its plan, under the same condition
      */
     private record Task(
-            Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost, boolean first, List<Task> preparation) {
+            Optional<SimulatedHost> host,
+            String line,
+            Optional<Condition> condition,
+            int cost,
+            boolean first,
+            List<Task> preparation) {
         String key() {
             return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
-}
+        }
 
-boolean isStop() {
-return commands(this).equals(List.of(Command.Systemctl.STOP_ETCD));
-}
+        boolean isStop() {
+            return commands(this).equals(List.of(Command.Systemctl.STOP_ETCD));
+        }
     }
 
     private final Scheduler scheduler;
@@ -144,12 +149,16 @@ return commands(this).equals(List.of(Command.Systemctl.STOP_ETCD));
         while (true) {
             observer.beforeRound();
             boolean wasIdle = areAgentsIdle();
-boolean complete = checkHealth();
+            boolean complete = checkHealth();
             Progress progress = followSteps(pauses);
             if (progress == Progress.CHANGED) {
                 pauses = 0;
                 scheduler.sleep(CHANGE_DELAY, "let the change take effect");
-            } else if (complete && wasIdle && areAgentsIdle() && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_COST)) {
+            } else if (complete
+                    && wasIdle
+                    && areAgentsIdle()
+                    && isHealthy()
+                    && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_COST)) {
                 // A host that is no longer a member does not keep the cluster from being healthy.
                 return;
             } else if (pauses >= maxPauses()) {
@@ -162,10 +171,10 @@ boolean complete = checkHealth();
     }
 
     private boolean areAgentsIdle() {
-return inventory.survivingHosts().stream().allMatch(SimulatedHost::isIdle);
-}
+        return inventory.survivingHosts().stream().allMatch(SimulatedHost::isIdle);
+    }
 
-private int maxPauses() {
+    private int maxPauses() {
         return inventory.hosts().stream().map(SimulatedHost::name).anyMatch(this::isLostOrReinstalled)
                 ? PAUSES.size()
                 : PAUSES_WITHOUT_LOST_HOST;
@@ -228,8 +237,8 @@ private int maxPauses() {
                 continue;
             }
             // A host that is busy has not shown yet what it could restore.
-boolean awaitsHost = task.cost() == LOSS_COST && pauses < PAUSES_WITHOUT_LOST_HOST && !areAgentsIdle();
-if (task.cost() > pauses || awaitsHost) {
+            boolean awaitsHost = task.cost() == LOSS_COST && pauses < PAUSES_WITHOUT_LOST_HOST && !areAgentsIdle();
+            if (task.cost() > pauses || awaitsHost) {
                 progress = Progress.BLOCKED;
                 continue;
             }
@@ -268,13 +277,15 @@ if (task.cost() > pauses || awaitsHost) {
     }
 
     private Output run(SimulatedHost host, Task task) {
-task.preparation().forEach(stop -> run(stop.host().orElseThrow(), stop));
-        if (request(task, OperationKind.REBUILD).map(OperationRequest::acceptLoss).isPresent()) {
-observer.beforeRebuild(keptWrites(task));
-}
+        task.preparation().forEach(stop -> run(stop.host().orElseThrow(), stop));
+        if (request(task, OperationKind.REBUILD)
+                .map(OperationRequest::acceptLoss)
+                .isPresent()) {
+            observer.beforeRebuild(keptWrites(task));
+        }
         Output output = shell.run(host, task.line());
         log(host.name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
-        
+
         return output;
     }
 
@@ -287,9 +298,9 @@ observer.beforeRebuild(keptWrites(task));
 
     /** Returns the writes that the cluster would have after the task. A real operator compares the revisions. */
     private WriteSet keptWrites(Task task) {
-if (commands(task).get(0) instanceof Command.Backup) {
-return WriteSet.of(task.host().flatMap(SimulatedHost::data));
-}
+        if (commands(task).get(0) instanceof Command.Backup) {
+            return WriteSet.of(task.host().flatMap(SimulatedHost::data));
+        }
         OperationRequest rebuild = request(task, OperationKind.REBUILD).orElse(null);
         if (rebuild == null) {
             return WriteSet.of(joinedCluster(task).or(this::chosenCluster).map(ServingCluster::data));
@@ -431,12 +442,19 @@ return WriteSet.of(task.host().flatMap(SimulatedHost::data));
                         .map(value -> value == Condition.HOST_LOST ? 1 : LOSS_COST)
                         .orElse(0);
                 boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
-                List<Task> preparation = result.stream().filter(task -> !task.line().equals(line) && condition.isPresent() && task.condition().equals(condition) && task.isStop()).toList();
-targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost, first, preparation)));
-}
-}
-result.removeAll(result.stream().flatMap(task -> task.preparation().stream()).toList());
-return result;
+                List<Task> preparation = result.stream()
+                        .filter(task -> !task.line().equals(line)
+                                && condition.isPresent()
+                                && task.condition().equals(condition)
+                                && task.isStop())
+                        .toList();
+                targets(origin, step)
+                        .forEach(host -> result.add(new Task(host, line, condition, cost, first, preparation)));
+            }
+        }
+        result.removeAll(
+                result.stream().flatMap(task -> task.preparation().stream()).toList());
+        return result;
     }
 
     private List<Optional<SimulatedHost>> targets(SimulatedHost origin, NextStep step) {

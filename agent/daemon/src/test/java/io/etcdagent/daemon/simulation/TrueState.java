@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.assessment.Assessment;
+import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.etcd.Member;
@@ -110,7 +110,7 @@ record TrueState(
                 .isPresent();
         return switch (assessment.data()) {
             // An unfinished operation removes its own start inhibitor.
-case USABLE -> stored.isPresent() && !foreign && (!startBlocked || assessment.intent() != Intent.NONE);
+            case USABLE -> stored.isPresent() && !foreign && (!startBlocked || assessment.intent() != Intent.NONE);
             // A member that has started without data has a WAL again, but none of its old entries.
             case ABSENT -> stored.isEmpty() || rolledBack;
             case ROLLED_BACK -> rolledBack;

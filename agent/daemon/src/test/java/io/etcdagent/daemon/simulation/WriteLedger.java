@@ -75,8 +75,6 @@ final class WriteLedger {
     /** The writes that the cluster may lack, because an operator has accepted that. */
     private WriteSet accepted = WriteSet.EMPTY;
 
-    
-
     /** The writes whose loss a surviving host could tell during the repair. */
     private WriteSet evident = WriteSet.EMPTY;
 
@@ -220,7 +218,7 @@ final class WriteLedger {
         EtcdData newData = data.get();
         List<String> names = Objects.requireNonNullElse(checkpoint.acceptLoss(), List.of());
         checker.note(checkpoint.kind() + " on " + host.name() + " installs " + newData);
-        
+
         enterConsent(names, newData.writes());
         account.movedAside.ifPresent(oldData -> checkDiscarded(host, oldData, newData));
         if (checkpoint.kind() == OperationKind.REBUILD) {
@@ -264,7 +262,9 @@ final class WriteLedger {
                     .isPresent();
             checker.require(
                     Invariant.LOSS_CONSENTED,
-                    lost.isEmpty() || (!known && accepted.containsAll(lost)) || checker.exempt(Exemption.UNKNOWN_MEMBER, !known),
+                    lost.isEmpty()
+                            || (!known && accepted.containsAll(lost))
+                            || checker.exempt(Exemption.UNKNOWN_MEMBER, !known),
                     () -> "the rebuild on " + host.name() + " gives up " + lost + " of the unnamed " + other.name());
         }
         WriteSet marked =

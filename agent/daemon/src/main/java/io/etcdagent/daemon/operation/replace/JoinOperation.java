@@ -341,7 +341,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 services.removal().remove(run, member.memberId());
                 return result.withNotice(result.notice()
                         .withDetail(member.label() + " was removed.")
-                        .withNext(Steps.LEAVE.withPurpose("To prevent its etcd from restarting")
+                        .withNext(Steps.LEAVE
+                                .withPurpose("To prevent its etcd from restarting")
                                 .on(member.host())));
             } catch (EtcdException e) {
                 error = e.getMessage();

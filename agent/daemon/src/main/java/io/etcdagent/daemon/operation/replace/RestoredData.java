@@ -203,7 +203,7 @@ public final class RestoredData {
                 && (backup.get().revision() > database.revision()
                         || (isQuickToCheck() && findCorruption(Optional.empty()).isPresent()));
         // A start without data leaves an empty database file, which has revision 1.
-return preferBackup || database.revision() <= 1
+        return preferBackup || database.revision() <= 1
                 ? backup
                 : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
     }
