@@ -197,14 +197,22 @@ public final class RepairPlanner {
                         PeerUrlChange.UPDATE_COMMAND + outage));
     }
 
-    // Other clusters
+    private NextStep updateMemberList(PeerUrlChange change) {
+return Steps.etcdctl(
+                                    "If the configured peer URL is right, update the member list",
+                                    state,
+                                    "member update " + change.member().id().hex() + " --peer-urls="
+                                            + ShellWords.quote(change.joinConfiguredUrls()));
+}
+
+// Other clusters
 
     private Plan chooseCluster() {
         List<Member> serving = target.servingVoters();
-        if (isServing() && otherVoters().isEmpty() && state.peerUrlChange().isPresent()) {
-            // No host could join this member at its listed address.
-            return updatePeerUrl();
-        }
+        if (isServing() && state.peerUrlChange().isPresent()) {
+// No host could join this member at its listed address.
+return otherVoters().isEmpty() ? updatePeerUrl() : Plan.of(RepairAction.FIX_MANUALLY, updateMemberList(state.peerUrlChange().get()));
+}
         // The old cluster still lists the hosts that have moved to a rebuilt one.
         List<String> otherHosts = target.otherClusters().stream()
                 .flatMap(other -> Stream.concat(
@@ -221,8 +229,9 @@ public final class RepairPlanner {
                 .toList();
         List<NextStep> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
-            NextStep keep = Steps.join(serving)
-                    .withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
+            // A join needs a healthy cluster, which cannot be repaired during a split.
+boolean ready = target.alarms().isEmpty() && otherHosts.containsAll(hosts(unhealthyOthers()));
+NextStep keep = (ready ? Steps.join(serving) : NextStep.run(commands.stop())).withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
         for (OtherCluster other : target.distinctOtherClusters()) {
@@ -537,11 +546,7 @@ public final class RepairPlanner {
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
                     state.peerUrlChange()
-                            .map(change -> Steps.etcdctl(
-                                    "If the configured peer URL is right, update the member list",
-                                    state,
-                                    "member update " + change.member().id().hex() + " --peer-urls="
-                                            + ShellWords.quote(change.joinConfiguredUrls())))
+                            .map(this::updateMemberList)
                             .orElseGet(() -> new NextStep(
                                     "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match",
                                     "etcd-agentctl members")));

@@ -138,7 +138,7 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
 
     /** Must be called in the step in which the fault takes effect, before it does. */
     void onFault(Fault fault, SimulatedHost host) {
-        onBackgroundRequest();
+        onEvent();
         switch (fault) {
             case DATA_ROLLED_BACK, DISK_ROLLED_BACK, DATA_DELETED, DATA_WIPED, DISK_WIPED -> {
                 ledger.beforeDiskFault(host);
@@ -164,14 +164,14 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
         state.frozenUntilNanos = scheduler.deadlineAfter(duration);
     }
 
-    /** Records a request that can change state while other commands are running. */
-    void onBackgroundRequest() {
+    /** Records an event that can change state while other commands are running. */
+    void onEvent() {
         eventCount++;
         stableSinceNanos = scheduler.nanos();
     }
 
     void beforeFaultsEnd() {
-        onBackgroundRequest();
+        onEvent();
         runningCommands = 0;
         if (!inventory.reachableHosts().stream().allMatch(this::reachesAllHosts)) {
             networkHealedAtNanos = scheduler.nanos();
@@ -302,7 +302,7 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
      * @param recorded whether the job has the disruption record
      */
     void beforeGuardedStop(SimulatedHost host, boolean recorded) {
-        onBackgroundRequest();
+        onEvent();
         EtcdNode node = node(host);
         if (!node.hasQuorum()) {
             return;

@@ -193,9 +193,10 @@ final class DisasterSchedule {
     private void setUp(SimulatedHost host) {
         host.unit().setRestartPolicy(restartPolicy);
         invariants.watch(host);
-        host.onAgentStarted(agent -> host.checkpoints()
-                .storedCheckpoint()
-                .ifPresent(checkpoint -> statistics.record(checkpoint.kind().wireName(), Outcome.RESUMED)));
+        host.onAgentStarted(agent -> {
+invariants.onEvent();
+host.checkpoints().storedCheckpoint().ifPresent(checkpoint -> statistics.record(checkpoint.kind().wireName(), Outcome.RESUMED));
+});
     }
 
     private <T> T pick(List<T> choices) {
@@ -342,7 +343,7 @@ final class DisasterSchedule {
                 : template;
         String name = name(kind);
         note(host.name() + " receives " + name);
-        invariants.onBackgroundRequest();
+        invariants.onEvent();
         host.send(name, agent -> {
             try {
                 agent.rollouts().submit(request, "op", Optional.empty());
@@ -373,7 +374,7 @@ final class DisasterSchedule {
             return;
         }
         note("a guarded " + job.wireName() + " is queued on " + host.name());
-        invariants.onBackgroundRequest();
+        invariants.onEvent();
         guardedJobs.add(SimulatedGuard.submit(scheduler, host, job, state -> onGuardDecision(host, job, state)));
     }
 

@@ -16,7 +16,7 @@ enum Exemption {
     FORKED_BY_FAULT(Invariant.WRITES_SERVED),
     /**
      * After such a fork, the cluster has the same ID as the discarded data, still lists its member, and has overtaken
-     * its term and index. The data then looks like that of a member that lags.
+     * its term and index, and no loss is reported. The data then looks like that of a member that lags.
      */
     FORK_OVERTOOK_DATA(Invariant.LOSS_CONSENTED),
     /** A rebuild left writes behind on a host that is not a voter according to the local data. They stay on its disk. */

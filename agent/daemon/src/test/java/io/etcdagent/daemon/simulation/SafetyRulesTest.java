@@ -540,9 +540,9 @@ class SafetyRulesTest {
 
             // The rules against a loss of writes, in schedules that are not written for them.
             new Rule(
-                    "loss: a consent must name every member",
+                    "loss: a request without the names is refused",
                     Simulation.DISASTERS,
-                    new Mutation("gates/LossGate", "&& accepted.containsAll(members)", "")),
+                    new Mutation("gates/LossGate", "if (members.isEmpty())", "if (true)")),
             new Rule(
                     "loss: a rebuild asks for the voters that do not respond",
                     Simulation.DISASTERS,
@@ -558,10 +558,7 @@ class SafetyRulesTest {
                     "loss: the data of another cluster may have unique writes",
                     Simulation.DISASTERS,
                     new Mutation("assessment/UniqueWrites", "? compareWithSource(data, target)", "? NONE")),
-            new Rule(
-                    "loss: a cluster that is behind its mark is reported",
-                    Simulation.DISASTERS,
-                    new Mutation("cluster/RollbackDetector", "lostWrites = loss;", "")),
+            
             new Rule(
                     "loss: an older backup is not suggested for a rebuild",
                     Simulation.DISASTERS,

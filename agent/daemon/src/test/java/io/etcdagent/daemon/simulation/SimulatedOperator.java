@@ -97,7 +97,7 @@ final class SimulatedOperator {
      * @param host empty for a new host
      * @param cost the number of pauses before the task runs
      * @param first whether the command is the action of a plan rather than an alternative
-     * @param preparation the stops that precede the command in its plan, under the same condition
+     * @param preparation the stops that precede the command in its plan, if both are for a lost quorum
      */
     private record Task(
             Optional<SimulatedHost> host,
@@ -107,7 +107,7 @@ final class SimulatedOperator {
             boolean first,
             List<Task> preparation) {
         String key() {
-            return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
+            return host.map(SimulatedHost::name).orElse("new host") + "$ " + line + (preparation.isEmpty() ? "" : " (after a stop)");
         }
 
         boolean isStop() {
@@ -398,8 +398,8 @@ final class SimulatedOperator {
                 .map(condition -> switch (condition) {
                     case HOST_LOST -> isSubjectLost(task);
                     case QUORUM_LOST -> isQuorumLost(task.host().orElseThrow());
-                    case LOSS_ACCEPTED ->
-                        joinedCluster(task).isEmpty() || joinedCluster(task).equals(chosenCluster());
+                    case LOSS_ACCEPTED -> task.isStop() ? chosenCluster().filter(cluster -> cluster.hosts().contains(task.host().orElseThrow().name())).isEmpty()
+: joinedCluster(task).isEmpty() || joinedCluster(task).equals(chosenCluster());
                     case OTHER -> false;
                 })
                 .orElse(true);
@@ -444,8 +444,7 @@ final class SimulatedOperator {
                 boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
                 List<Task> preparation = result.stream()
                         .filter(task -> !task.line().equals(line)
-                                && condition.isPresent()
-                                && task.condition().equals(condition)
+                                && step.condition() == Condition.QUORUM_LOST && task.condition().equals(condition)
                                 && task.isStop())
                         .toList();
                 targets(origin, step)
