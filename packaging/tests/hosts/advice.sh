@@ -27,7 +27,6 @@ scenario_advice_pasting_cannot_split_cluster() {
     local name pid
     name=$(first_follower)
     pid=$(main_pid "$name" etcd)
-    expected_down=("$name")
     host_disconnect "$name"
     assert await 60 prints_step 'etcd-agentctl rebuild' "$name" diagnose && assert exits_with 3 ctl "$name" rebuild --dry-run &&
         assert output_contains 'may still be running' && expected_status=3 run_printed_step "$name" &&

@@ -509,7 +509,7 @@ class SafetyRulesTest {
             new Rule(
                     "accept-rollback removes the absent voters",
                     Simulation.ABSENT_VOTERS,
-                    new Mutation("operation/replace/RollbackAcceptance", "remove(voter, etcd);", "")),
+                    new Mutation("operation/replace/RollbackAcceptance", "while (etcd.members(", "while (false && etcd.members(")),
             new Rule(
                     "a resumed rebuild checks its gates again",
                     Simulation.RETURNING_QUORUM,
