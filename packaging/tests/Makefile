@@ -155,7 +155,7 @@ guard-five: $(native)
 	$(job) hosts 30 host_tests 1650 --etcd 3.5 --hosts 5 guard_serializes_restarts
 procedures: $(native)
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite procedures
-advice: $(native)
+advice: $(native) etcd-3.6
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite advice
 security: $(native)
 	$(job) hosts 10 host_tests 300 --hosts 1 --suite security

@@ -40,17 +40,6 @@ scenario_advice_rejected_certificate() {
         assert restart_agent_with host1
 }
 
-# The agent is installed on a cluster in which its certificate has no user.
-scenario_advice_missing_credentials() {
-    local state_file=/dev/stderr
-    assert etcdctl_step host1 user add root:secret && assert etcdctl_step host1 user grant-role root root &&
-        assert grant_root_role client member-host2 member-host3 && assert etcdctl_step host1 auth enable &&
-        assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*; systemctl start etcd-agent' &&
-        assert reports_unknown host1 ETCD_AGENT_ETCD_USER && assert on_host host1 install -m 0600 -o etcd /dev/stdin /etc/etcd.pass <<<secret &&
-        assert restart_agent_with host1 'Environment=ETCD_AGENT_ETCD_USER=root ETCD_AGENT_ETCD_PASSWORD_FILE=/etc/etcd.pass' &&
-        assert await_idle_cluster && assert etcdctl_step host1 auth disable && assert restart_agent_with host1
-}
-
 scenario_advice_nospace_with_dead_member() {
     assert make_leader host1 && host_crash host3 && assert set_alarm ACTIVATE NOSPACE &&
         assert exits_with 3 ctl host1 alarms clear --yes && run_printed_step host1 'permanently lost' &&
@@ -83,7 +72,8 @@ scenario_advice_no_start_beside_fork() {
     local name
     assert for_each_host kill_etcd && append_setting ETCD_FORCE_NEW_CLUSTER=true host1 && assert on_host host1 systemctl start etcd &&
         remove_setting ETCD_FORCE_NEW_CLUSTER host1 && assert write_keys host1 /advice/forked 3 || return 1
-    assert prints_no_start host2 diagnose && assert prints_no_start host2 health && assert exits_with 3 ctl host2 start || return 1
+    assert prints_no_start host2 diagnose && assert prints_no_start host2 health || return 1
+    ! ctl host2 start && [ "$(main_pid host2 etcd)" = 0 ] || fail "host2 was started" || return 1
     for name in host2 host3; do consent=$name follow_advice "$name" health || return 1; done
     assert restore_cluster_state && assert has_keys host3 /advice/forked/ 3
 }
@@ -92,9 +82,9 @@ scenario_advice_no_start_beside_fork() {
 scenario_advice_diagnose_agrees_with_refusal() {
     expected_down=(host3)
     assert make_leader host1 && assert roll_back host3 && append_setting ETCD_FORCE_NEW_CLUSTER=true host3 &&
-        assert exits_with 3 ctl host3 recover --yes && assert output_contains force-new-cluster &&
-        assert exits_with 1 ctl host3 diagnose || return 1
-    printed_steps | head -n 1 | grep -qi force.new.cluster || fail "the first step does not fix the setting: $output" || return 1
+        assert exits_with 3 ctl host3 recover --yes && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
+        assert exits_with 1 ctl host3 diagnose && assert output_contains ETCD_FORCE_NEW_CLUSTER || return 1
+    [[ $(printed_steps | head -n 1) = Remove* ]] || fail "the first step does not fix the setting: $output" || return 1
     remove_setting ETCD_FORCE_NEW_CLUSTER host3
     follow_advice host3 diagnose
 }
@@ -134,6 +124,19 @@ scenario_advice_unique_writes_need_consent_and_are_kept() {
         assert restore_cluster_state
 }
 
+# The agent is installed on a cluster in which its certificate has no user. Needs etcd 3.6: 3.5.16 reports its status
+# to any client.
+scenario_advice_missing_credentials() {
+    local state_file=/dev/stderr
+    assert start_from 3.6 || return 1
+    assert etcdctl_step host1 user add root:secret && assert etcdctl_step host1 user grant-role root root &&
+        assert grant_root_role client member-host2 member-host3 && assert etcdctl_step host1 auth enable &&
+        assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*; systemctl start etcd-agent' &&
+        assert reports_unknown host1 ETCD_AGENT_ETCD_USER && assert on_host host1 install -m 0600 -o etcd /dev/stdin /etc/etcd.pass <<<secret &&
+        assert restart_agent_with host1 'Environment=ETCD_AGENT_ETCD_USER=root ETCD_AGENT_ETCD_PASSWORD_FILE=/etc/etcd.pass' &&
+        assert await_idle_cluster && assert etcdctl_step host1 auth disable && assert restart_agent_with host1
+}
+
 # The data of host2 and host3 has the cluster version 3.5, which must not keep them from joining with 3.4.
 scenario_advice_return_from_finished_upgrade() {
     local backup
@@ -167,7 +170,8 @@ scenario_advice_first_boot_with_defaults() {
 
 # --- Following the printed steps -------------------------------------------------------------------
 
-# follow_advice HOST ARGUMENTS…: runs etcd-agentctl, and then each first step, up to one that is not 'diagnose'.
+# follow_advice HOST ARGUMENTS…: runs etcd-agentctl, and then each first step, up to one that is not 'diagnose'. Skips
+# the checks of the host, such as dmesg, that precede a repair.
 follow_advice() {
     local step_host=$1
     output=$(ctl "$@" 2>&1)
@@ -176,7 +180,7 @@ follow_advice() {
         [[ $(printed_steps | head -n 1) = *'etcd-agentctl diagnose' ]] || break
         expected_status=1 run_printed_step "$step_host" || return 1
     done
-    run_printed_step "$step_host"
+    run_printed_step "$step_host" ': etcd-agentctl '
 }
 
 # run_printed_step HOST [TEXT]: runs the first step that HOST has printed in $output, or the first one that contains TEXT.

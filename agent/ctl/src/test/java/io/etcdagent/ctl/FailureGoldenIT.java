@@ -12,6 +12,7 @@ import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.FileTree;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -104,6 +105,11 @@ final class FailureGoldenIT {
     void quorumLostAndRebuilt_matchesGoldenFiles() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node survivor = cluster.node(1);
+            String second = cluster.node(2).agent().name();
+            String third = cluster.node(3).agent().name();
+            // Lists of hosts are sorted by their real names, which are unrelated to the node numbers.
+            UnaryOperator<String> inNodeOrder =
+                    text -> text.replaceAll(third + "(, | and )" + second, second + "$1" + third);
             cluster.beginTranscript("no-quorum");
             survivor.etcdctl().run("put", "/app/config", "v1");
             // The health report has an additional reason if the cached record is too old.
@@ -128,15 +134,15 @@ final class FailureGoldenIT {
             cluster.run(survivor, "accept-rollback");
             cluster.run(survivor, "restart");
             cluster.run(cluster.node(3), "recover -y");
-            cluster.run(survivor, "rebuild --accept-loss etcd-2");
-            cluster.verify();
+            cluster.run(survivor, "rebuild --accept-loss " + second);
+            cluster.verify(inNodeOrder);
 
             // Older versions of etcd cannot bump the revision.
             cluster.beginTranscriptImmediately(EtcdBinaries.minorVersion() < 5 ? "rebuild-without-bump" : "rebuild");
             cluster.comment("The hosts of etcd-2 and etcd-3 are permanently lost.");
             cluster.run(survivor, "rebuild --dry-run");
-            cluster.run(survivor, "rebuild --settle 0s", "etcd-2, etcd-3");
-            cluster.verify();
+            cluster.run(survivor, "rebuild --settle 0s", second + ", " + third);
+            cluster.verify(inNodeOrder);
         }
     }
 }

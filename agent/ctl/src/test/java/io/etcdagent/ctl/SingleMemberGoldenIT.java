@@ -104,7 +104,7 @@ final class SingleMemberGoldenIT {
             cluster.awaitIdle();
             cluster.run(node, "operations");
             cluster.run(node, "accept-rollback");
-            cluster.run(node, "accept-rollback", "etcd-1");
+            cluster.run(node, "accept-rollback", node.agent().name());
             cluster.run(node, "snapshot " + cluster.directory().resolve("etcd.db"));
             cluster.run(
                     node,
@@ -149,7 +149,7 @@ final class SingleMemberGoldenIT {
                             .contains("/app/config"));
             cluster.comment("The etcd instance on the new host contains client data.");
             cluster.run(node, join + " --yes");
-            cluster.run(node, join + " --settle 0s", "etcd-2");
+            cluster.run(node, join + " --settle 0s", node.agent().name());
             cluster.run(node, join + " --yes");
             cluster.verify(text -> text.replaceAll("run \\S+ to copy", "run /usr/bin/etcd to copy"));
         }

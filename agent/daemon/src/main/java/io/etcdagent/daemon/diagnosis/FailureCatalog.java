@@ -570,7 +570,7 @@ final class FailureCatalog {
                     .unless(ClusterEvidence::staleCa)
                     .describe(Quorum.UNKNOWN.describe())
                     .nextStep(
-                            "Set ETCD_AGENT_ENDPOINT, the TLS files, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
+                            "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CERT and ETCD_AGENT_KEY, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
                             "etcd-agent --check-config")
                     .nextStep(ClusterEvidence::tlsRemedy)
                     .build(
