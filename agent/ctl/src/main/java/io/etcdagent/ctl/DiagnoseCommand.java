@@ -71,13 +71,7 @@ final class DiagnoseCommand implements Subcommand {
         }
         addLabeled("  Details:  ", finding.reasons(), lines);
         lines.add("  Caution:  " + finding.avoid());
-        List<String> recoveryAdvice = switch (finding.recovery()) {
-            // A recommended recovery is one of the next steps.
-            case RECOMMENDED -> List.of();
-            case NOT_RECOMMENDED -> List.of("Replacing the member would not help.");
-            case OPERATOR_DECISION -> List.of("Replacing the member may help, depending on the cause.");
-        };
-        addLabeled("  Recovery: ", recoveryAdvice, lines);
+        
         addLabeled(
                 "  Next:     ", finding.nextSteps().stream().map(NextStep::text).toList(), lines);
     }
