@@ -124,16 +124,16 @@ scenario_advice_unique_writes_need_consent_and_are_kept() {
         assert restore_cluster_state
 }
 
-# The agent is installed on a cluster in which its certificate has no user. Needs etcd 3.6: 3.5.16 reports its status
-# to any client.
+# The agent is installed on a cluster with authentication, and its certificate names no user.
 scenario_advice_missing_credentials() {
-    local state_file=/dev/stderr
-    assert start_from 3.6 || return 1
+    local state_file=/dev/stderr tls='Environment=ETCD_AGENT_CERT=/etc/anonymous.pem ETCD_AGENT_KEY=/etc/anonymous.pem'
+    assert start_from 3.6 && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=anonymous -keyout - \
+        -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" 2>/dev/null >"$(host_root host1)/etc/anonymous.pem" || return 1
     assert etcdctl_step host1 user add root:secret && assert etcdctl_step host1 user grant-role root root &&
         assert grant_root_role client member-host2 member-host3 && assert etcdctl_step host1 auth enable &&
-        assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*; systemctl start etcd-agent' &&
+        assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*' && assert restart_agent_with host1 "$tls" &&
         assert reports_unknown host1 ETCD_AGENT_ETCD_USER && assert on_host host1 install -m 0600 -o etcd /dev/stdin /etc/etcd.pass <<<secret &&
-        assert restart_agent_with host1 'Environment=ETCD_AGENT_ETCD_USER=root ETCD_AGENT_ETCD_PASSWORD_FILE=/etc/etcd.pass' &&
+        assert restart_agent_with host1 "$tls" 'Environment=ETCD_AGENT_ETCD_USER=root ETCD_AGENT_ETCD_PASSWORD_FILE=/etc/etcd.pass' &&
         assert await_idle_cluster && assert etcdctl_step host1 auth disable && assert restart_agent_with host1
 }
 

@@ -494,7 +494,10 @@ class SafetyRulesTest {
             new Rule(
                     "a rebuild is refused while a survivor does not report its data",
                     Simulation.SILENT_SURVIVOR,
-                    new Mutation("gates/RebuildGates", "peer.isAliveButUnresponsive() ||", "")),
+                    new Mutation(
+                            "gates/RebuildGates",
+                            "context.mayBeNewer(peer) || (peer.voter()",
+                            "!peer.isAliveButUnresponsive() && (context.mayBeNewer(peer) || peer.voter()")),
             new Rule(
                     "a rebuild is refused while writes are only in the WAL",
                     Simulation.POWER_FAILURE,
