@@ -85,6 +85,9 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     /** The time of the last fault, accepted command, or change of the serving members. */
     private long stableSinceNanos;
 
+/** When the operator began to ask for the current advice. */
+private long roundStartNanos;
+
     DisasterInvariants(
             Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory, Checker checker) {
         this.scheduler = scheduler;
@@ -491,12 +494,13 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
             stableSinceNanos = scheduler.nanos();
         }
         checkAssessment();
-        etcd.servingClusters().forEach(ledger::collectEvidence);
+roundStartNanos = scheduler.nanos();
+etcd.servingClusters().forEach(ledger::collectEvidence);
     }
 
     @Override
     public boolean onFirstStep(String step, boolean accepted) {
-        boolean quiet = isIdle() && !isWithin(DETECTION_TIME, stableSinceNanos);
+        boolean quiet = isIdle() && roundStartNanos - stableSinceNanos >= DETECTION_TIME.toNanos();
         checker.require(Invariant.FIRST_STEP_ACCEPTED, accepted || !quiet, () -> step);
         return accepted;
     }

@@ -266,6 +266,10 @@ final class SimulatedOperator {
                 return Progress.CHANGED;
             }
             progress = mutating ? Progress.BLOCKED : progress;
+if (!task.preparation().isEmpty() && output.asksForConsent()) {
+// The stop may have removed the cause of an earlier refusal.
+toTasks(host, output.steps(), false).stream().map(Task::key).forEach(attempted::remove);
+}
             tasks.addAll(0, toTasks(host, output.steps(), commands(task).contains(Command.Report.DIAGNOSE)));
             if (output.asksForConsent()) {
                 tasks.addAll(
