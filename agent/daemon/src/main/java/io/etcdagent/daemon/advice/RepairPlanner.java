@@ -198,21 +198,25 @@ public final class RepairPlanner {
     }
 
     private NextStep updateMemberList(PeerUrlChange change) {
-return Steps.etcdctl(
-                                    "If the configured peer URL is right, update the member list",
-                                    state,
-                                    "member update " + change.member().id().hex() + " --peer-urls="
-                                            + ShellWords.quote(change.joinConfiguredUrls()));
-}
+        return Steps.etcdctl(
+                "If the configured peer URL is right, update the member list",
+                state,
+                "member update " + change.member().id().hex() + " --peer-urls="
+                        + ShellWords.quote(change.joinConfiguredUrls()));
+    }
 
-// Other clusters
+    // Other clusters
 
     private Plan chooseCluster() {
         List<Member> serving = target.servingVoters();
         if (isServing() && state.peerUrlChange().isPresent()) {
-// No host could join this member at its listed address.
-return otherVoters().isEmpty() ? updatePeerUrl() : Plan.of(RepairAction.FIX_MANUALLY, updateMemberList(state.peerUrlChange().get()));
-}
+            // No host could join this member at its listed address.
+            return otherVoters().isEmpty()
+                    ? updatePeerUrl()
+                    : Plan.of(
+                            RepairAction.FIX_MANUALLY,
+                            updateMemberList(state.peerUrlChange().get()));
+        }
         // The old cluster still lists the hosts that have moved to a rebuilt one.
         List<String> otherHosts = target.otherClusters().stream()
                 .flatMap(other -> Stream.concat(
@@ -230,8 +234,9 @@ return otherVoters().isEmpty() ? updatePeerUrl() : Plan.of(RepairAction.FIX_MANU
         List<NextStep> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
             // A join needs a healthy cluster, which cannot be repaired during a split.
-boolean ready = target.alarms().isEmpty() && otherHosts.containsAll(hosts(unhealthyOthers()));
-NextStep keep = (ready ? Steps.join(serving) : NextStep.run(commands.stop())).withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
+            boolean ready = target.alarms().isEmpty() && otherHosts.containsAll(hosts(unhealthyOthers()));
+            NextStep keep = (ready ? Steps.join(serving) : NextStep.run(commands.stop()))
+                    .withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
         for (OtherCluster other : target.distinctOtherClusters()) {

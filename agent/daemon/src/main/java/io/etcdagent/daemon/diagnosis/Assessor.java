@@ -98,9 +98,9 @@ final class Assessor {
     }
 
     private Membership membership(Data data) {
-if (evidence.cluster().replacementCluster().isPresent()) {
-return Membership.LISTED;
-}
+        if (evidence.cluster().replacementCluster().isPresent()) {
+            return Membership.LISTED;
+        }
         if (lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous) {
             return Membership.AMBIGUOUS;
         }

@@ -85,8 +85,8 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     /** The time of the last fault, accepted command, or change of the serving members. */
     private long stableSinceNanos;
 
-/** When the operator began to ask for the current advice. */
-private long roundStartNanos;
+    /** When the operator began to ask for the current advice. */
+    private long roundStartNanos;
 
     DisasterInvariants(
             Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory, Checker checker) {
@@ -494,8 +494,8 @@ private long roundStartNanos;
             stableSinceNanos = scheduler.nanos();
         }
         checkAssessment();
-roundStartNanos = scheduler.nanos();
-etcd.servingClusters().forEach(ledger::collectEvidence);
+        roundStartNanos = scheduler.nanos();
+        etcd.servingClusters().forEach(ledger::collectEvidence);
     }
 
     @Override

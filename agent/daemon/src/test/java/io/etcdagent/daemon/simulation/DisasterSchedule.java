@@ -194,9 +194,11 @@ final class DisasterSchedule {
         host.unit().setRestartPolicy(restartPolicy);
         invariants.watch(host);
         host.onAgentStarted(agent -> {
-invariants.onEvent();
-host.checkpoints().storedCheckpoint().ifPresent(checkpoint -> statistics.record(checkpoint.kind().wireName(), Outcome.RESUMED));
-});
+            invariants.onEvent();
+            host.checkpoints()
+                    .storedCheckpoint()
+                    .ifPresent(checkpoint -> statistics.record(checkpoint.kind().wireName(), Outcome.RESUMED));
+        });
     }
 
     private <T> T pick(List<T> choices) {

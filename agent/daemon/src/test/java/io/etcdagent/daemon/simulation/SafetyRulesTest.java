@@ -512,7 +512,10 @@ class SafetyRulesTest {
             new Rule(
                     "accept-rollback removes the absent voters",
                     Simulation.ABSENT_VOTERS,
-                    new Mutation("operation/replace/RollbackAcceptance", "while (etcd.members(", "while (false && etcd.members(")),
+                    new Mutation(
+                            "operation/replace/RollbackAcceptance",
+                            "while (etcd.members(",
+                            "while (false && etcd.members(")),
             new Rule(
                     "a resumed rebuild checks its gates again",
                     Simulation.RETURNING_QUORUM,
@@ -561,7 +564,6 @@ class SafetyRulesTest {
                     "loss: the data of another cluster may have unique writes",
                     Simulation.DISASTERS,
                     new Mutation("assessment/UniqueWrites", "? compareWithSource(data, target)", "? NONE")),
-            
             new Rule(
                     "loss: an older backup is not suggested for a rebuild",
                     Simulation.DISASTERS,

@@ -107,7 +107,8 @@ final class SimulatedOperator {
             boolean first,
             List<Task> preparation) {
         String key() {
-            return host.map(SimulatedHost::name).orElse("new host") + "$ " + line + (preparation.isEmpty() ? "" : " (after a stop)");
+            return host.map(SimulatedHost::name).orElse("new host") + "$ " + line
+                    + (preparation.isEmpty() ? "" : " (after a stop)");
         }
 
         boolean isStop() {
@@ -266,10 +267,10 @@ final class SimulatedOperator {
                 return Progress.CHANGED;
             }
             progress = mutating ? Progress.BLOCKED : progress;
-if (!task.preparation().isEmpty() && output.asksForConsent()) {
-// The stop may have removed the cause of an earlier refusal.
-toTasks(host, output.steps(), false).stream().map(Task::key).forEach(attempted::remove);
-}
+            if (!task.preparation().isEmpty() && output.asksForConsent()) {
+                // The stop may have removed the cause of an earlier refusal.
+                toTasks(host, output.steps(), false).stream().map(Task::key).forEach(attempted::remove);
+            }
             tasks.addAll(0, toTasks(host, output.steps(), commands(task).contains(Command.Report.DIAGNOSE)));
             if (output.asksForConsent()) {
                 tasks.addAll(
@@ -402,8 +403,16 @@ toTasks(host, output.steps(), false).stream().map(Task::key).forEach(attempted::
                 .map(condition -> switch (condition) {
                     case HOST_LOST -> isSubjectLost(task);
                     case QUORUM_LOST -> isQuorumLost(task.host().orElseThrow());
-                    case LOSS_ACCEPTED -> task.isStop() ? chosenCluster().filter(cluster -> cluster.hosts().contains(task.host().orElseThrow().name())).isEmpty()
-: joinedCluster(task).isEmpty() || joinedCluster(task).equals(chosenCluster());
+                    case LOSS_ACCEPTED ->
+                        task.isStop()
+                                ? chosenCluster()
+                                        .filter(cluster -> cluster.hosts()
+                                                .contains(task.host()
+                                                        .orElseThrow()
+                                                        .name()))
+                                        .isEmpty()
+                                : joinedCluster(task).isEmpty()
+                                        || joinedCluster(task).equals(chosenCluster());
                     case OTHER -> false;
                 })
                 .orElse(true);
@@ -448,7 +457,8 @@ toTasks(host, output.steps(), false).stream().map(Task::key).forEach(attempted::
                 boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
                 List<Task> preparation = result.stream()
                         .filter(task -> !task.line().equals(line)
-                                && step.condition() == Condition.QUORUM_LOST && task.condition().equals(condition)
+                                && step.condition() == Condition.QUORUM_LOST
+                                && task.condition().equals(condition)
                                 && task.isStop())
                         .toList();
                 targets(origin, step)

@@ -143,7 +143,8 @@ record TrueState(
                 target.writes().plus(givenUp).containsAll(WriteSet.of(stored))
                         || checker.exempt(
                                 Exemption.FORK_LOOKS_LIKE_LAG,
-                                assessment.target().dataLoss().cluster().isEmpty() && WriteLedger.looksLikeOlderCopy(stored.orElseThrow(), target));
+                                assessment.target().dataLoss().cluster().isEmpty()
+                                        && WriteLedger.looksLikeOlderCopy(stored.orElseThrow(), target));
             // The agents' own writes count too.
             case CERTAIN ->
                 stored.filter(data -> !data.clusterId().equals(target.clusterId())

@@ -232,7 +232,13 @@ final class WriteLedger {
         WriteSet lost = oldData.writes().minus(newData.writes()).minus(account(host).givenUp);
         checker.require(
                 Invariant.LOSS_CONSENTED,
-                lost.isEmpty() || checker.exempt(Exemption.FORK_OVERTOOK_DATA, host.storedMarks().map(PersistedState::lostWrites).isEmpty() && looksLikeOlderCopy(oldData, newData)),
+                lost.isEmpty()
+                        || checker.exempt(
+                                Exemption.FORK_OVERTOOK_DATA,
+                                host.storedMarks()
+                                                .map(PersistedState::lostWrites)
+                                                .isEmpty()
+                                        && looksLikeOlderCopy(oldData, newData)),
                 () -> host.name() + " discards " + lost + " without consent");
     }
 
