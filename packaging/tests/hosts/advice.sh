@@ -81,7 +81,7 @@ scenario_advice_no_start_beside_fork() {
 # Only the preflight finds the second fault, which has to be fixed first.
 scenario_advice_diagnose_agrees_with_refusal() {
     expected_down=(host3)
-    assert make_leader host1 && assert roll_back host3 && append_setting ETCD_FORCE_NEW_CLUSTER=true host3 &&
+    assert on_host host3 sh -ec "systemctl stop etcd; rm -r $(data_directory)/member" && append_setting ETCD_FORCE_NEW_CLUSTER=true host3 &&
         assert exits_with 3 ctl host3 recover --yes && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
         assert exits_with 1 ctl host3 diagnose && assert output_contains ETCD_FORCE_NEW_CLUSTER || return 1
     [[ $(printed_steps | head -n 1) = Remove* ]] || fail "the first step does not fix the setting: $output" || return 1
@@ -124,17 +124,16 @@ scenario_advice_unique_writes_need_consent_and_are_kept() {
         assert restore_cluster_state
 }
 
-# The agent is installed on a cluster with authentication, and its certificate names no user.
+# The agent is installed on a cluster that requires a password. etcd 3.6 then does not even report its status.
 scenario_advice_missing_credentials() {
-    local state_file=/dev/stderr tls='Environment=ETCD_AGENT_CERT=/etc/anonymous.pem ETCD_AGENT_KEY=/etc/anonymous.pem'
-    assert start_from 3.6 && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=anonymous -keyout - \
-        -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" 2>/dev/null >"$(host_root host1)/etc/anonymous.pem" || return 1
-    assert etcdctl_step host1 user add root:secret && assert etcdctl_step host1 user grant-role root root &&
-        assert grant_root_role client member-host2 member-host3 && assert etcdctl_step host1 auth enable &&
-        assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*' && assert restart_agent_with host1 "$tls" &&
+    local state_file=/dev/stderr
+    assert start_from 3.6 && assert for_each_host append_setting ETCD_CLIENT_CERT_AUTH=false && assert step_on_each 'systemctl restart etcd' &&
+        assert etcdctl_step host1 user add root:secret && assert etcdctl_step host1 auth enable &&
+        assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*; systemctl start etcd-agent' &&
         assert reports_unknown host1 ETCD_AGENT_ETCD_USER && assert on_host host1 install -m 0600 -o etcd /dev/stdin /etc/etcd.pass <<<secret &&
-        assert restart_agent_with host1 "$tls" 'Environment=ETCD_AGENT_ETCD_USER=root ETCD_AGENT_ETCD_PASSWORD_FILE=/etc/etcd.pass' &&
-        assert await_idle_cluster && assert etcdctl_step host1 auth disable && assert restart_agent_with host1
+        assert restart_agent_with host1 'Environment=ETCD_AGENT_ETCD_USER=root ETCD_AGENT_ETCD_PASSWORD_FILE=/etc/etcd.pass' &&
+        assert await 60 agent_reports_healthy host1 && assert etcdctl_step host1 --user root:secret auth disable &&
+        assert restart_agent_with host1 && assert restore_cluster_state
 }
 
 # The data of host2 and host3 has the cluster version 3.5, which must not keep them from joining with 3.4.
