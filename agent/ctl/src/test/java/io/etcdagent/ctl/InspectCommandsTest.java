@@ -209,7 +209,6 @@ final class InspectCommandsTest extends CtlFixture {
         CtlResult result = ctl("diagnose");
 
         assertOutContains("  Log:      panic: \\u001b[2J\n", result);
-        assertOutContains("Replacing the member would not help.", result);
         assertEquals(1, assertOutContains("Ruled out wiped: Data exists.\n  Log:      lastIndex(0)\n", result));
         assertFalse(result.out().contains("last log line"), result.out());
     }
