@@ -133,7 +133,7 @@ final class FailureGoldenIT {
             cluster.run(survivor, "get /app/config --consistency=s");
             cluster.run(survivor, "accept-rollback");
             cluster.run(survivor, "restart");
-            cluster.run(cluster.node(3), "recover -y");
+            cluster.run(cluster.node(3), "recover --dry-run");
             cluster.run(survivor, "rebuild --accept-loss " + second);
             cluster.verify(inNodeOrder);
 

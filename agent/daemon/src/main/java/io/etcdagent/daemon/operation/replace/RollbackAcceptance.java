@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
@@ -236,7 +237,7 @@ public record RollbackAcceptance(
                     + DATA_MISMATCH_REMEDY);
         }
         if (restored.alarms().stream().anyMatch(Alarm::blocksWrites)) {
-            throw refused("Cannot record the acceptance while an alarm blocks writes.");
+            throw new RequestRefusedException(RequestRefusedException.Reason.CONFLICT, Notice.of("An alarm blocks the write that records the acceptance.").withNext(NextStep.diagnose()));
         }
         Map<Member, EtcdConnection> voterConnections = new LinkedHashMap<>();
         for (Member voter : restored.servingVoters()) {
