@@ -68,6 +68,7 @@ public final class Guard {
     /** A job with a longer delay asks again, so that it is told why it waits. */
     private static final Duration MAX_DELAY = Duration.ofSeconds(15);
 
+    private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(7);
     private static final Duration LOCK_RETRY_DELAY = Duration.ofMillis(300);
     private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(2);
 
@@ -165,7 +166,7 @@ public final class Guard {
             if (ruling.action() == Action.LOCK) {
                 attempts++;
                 lockFailure = acquireRecord(request.job(), requestedBy).orElse(null);
-                if (lockFailure == null) {
+                if (lockFailure == null && othersStillHaveQuorum()) {
                     return ruling;
                 }
             } else if (ruling.delay().isZero() || ruling.action() == previous) {
@@ -177,6 +178,18 @@ public final class Guard {
             time.signal().await(previous == Action.LOCK ? LOCK_RETRY_DELAY : ruling.delay());
         }
         return new Ruling(Action.WAIT, "The state of the cluster keeps changing.");
+    }
+
+    /** If a member fails after the operation's last check, its timeouts delay the result until that check is stale. */
+    private boolean othersStillHaveQuorum() {
+        ClusterView cluster = (health.age(health.latest()).compareTo(MAX_CHECK_AGE) > 0
+                        ? health.refreshOrUnknown()
+                        : health.latest())
+                .cluster();
+        return cluster.members().isPresent()
+                && newPolicy(time.nanos(), cluster)
+                        .findQuorumLoss(Optional.empty())
+                        .isEmpty();
     }
 
     private Ruling evaluate(GuardRequest request, PreflightReport preflight, @Nullable String lockFailure)
