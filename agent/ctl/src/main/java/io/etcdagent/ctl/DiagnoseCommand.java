@@ -71,7 +71,7 @@ final class DiagnoseCommand implements Subcommand {
         }
         addLabeled("  Details:  ", finding.reasons(), lines);
         lines.add("  Caution:  " + finding.avoid());
-        
+
         addLabeled(
                 "  Next:     ", finding.nextSteps().stream().map(NextStep::text).toList(), lines);
     }

@@ -273,10 +273,12 @@ public final class RepairPlanner {
     }
 
     private Plan acceptRestore() {
-if (hasAlarm("NOSPACE")) {
-// A snapshot includes the alarms, and the agent clears them only in its own cluster.
-return Plan.of(RepairAction.FIX_MANUALLY, Steps.etcdctl("Raise the quota, or compact and defragment. Then", state, "alarm disarm"));
-}
+        if (hasAlarm("NOSPACE")) {
+            // A snapshot includes the alarms, and the agent clears them only in its own cluster.
+            return Plan.of(
+                    RepairAction.FIX_MANUALLY,
+                    Steps.etcdctl("Raise the quota, or compact and defragment. Then", state, "alarm disarm"));
+        }
         return Plan.of(
                 RepairAction.ACCEPT_ROLLBACK,
                 Steps.ACCEPT_ROLLBACK.withPurpose("If the cluster was intentionally restored or recreated"),

@@ -111,13 +111,12 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                 .filter(entry -> !entry.id().equals(respondingMember.id()));
     }
 
-    /** Returns the entry that has this member's name and peer address, even if the port has changed since. */
-    public Optional<Member> findAtOtherPort(MemberList memberList) {
+    /** Also true for an entry with this member's name and peer address whose port has changed since. */
+    public boolean isOnThisHost(Member member) {
         List<String> addresses = peerUrls.stream().map(UrlHost::of).toList();
-        return memberList.members().stream()
-                .filter(member -> member.name().equals(name)
-                        && member.peerUrls().stream().map(UrlHost::of).anyMatch(addresses::contains))
-                .findFirst();
+        return sharesPeerUrl(member)
+                || (member.name().equals(name)
+                        && member.peerUrls().stream().map(UrlHost::of).anyMatch(addresses::contains));
     }
 
     public boolean sharesPeerUrl(Member member) {

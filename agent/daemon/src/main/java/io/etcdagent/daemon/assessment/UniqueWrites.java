@@ -87,6 +87,10 @@ public record UniqueWrites(Level level, String evidence) {
             return certain("its data (revision " + revision + ") is newer than the source of the rebuild (revision "
                     + source.revision() + ")");
         }
+        // Hosts that come back without their data bootstrap the old cluster ID again, and count from the beginning.
+        if (revision < source.revision() && data.log().map(WalWrites::lastIndex).orElse(0L) != source.index()) {
+            return possible("its data seems older than the source of the rebuild, but may have another history");
+        }
         // The commit index is not synced, so entries beyond it may have been acknowledged too.
         return data.log()
                         .filter(log -> log.count(source.index(), log.lastIndex()) == 0)

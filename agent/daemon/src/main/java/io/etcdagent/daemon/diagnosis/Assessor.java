@@ -9,6 +9,7 @@ import io.etcdagent.daemon.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.diagnosis.Diagnosis.Match;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
@@ -76,6 +77,10 @@ final class Assessor {
                 .flatMap(configured -> list.map(configured.withFallbackId(list)::findIn));
     }
 
+    private boolean isAmbiguous() {
+        return lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous;
+    }
+
     /** The ID with which the member has responded takes precedence over the settings. */
     private Optional<Member> member() {
         return evidence.localId()
@@ -101,7 +106,7 @@ final class Assessor {
         if (evidence.cluster().replacementCluster().isPresent()) {
             return Membership.LISTED;
         }
-        if (lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous) {
+        if (isAmbiguous()) {
             return Membership.AMBIGUOUS;
         }
         Optional<Member> member = member();
@@ -113,7 +118,9 @@ final class Assessor {
             return Membership.NONE;
         }
         if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent()
-                || (member.isEmpty() && isListNewerThanData())) {
+                || (member.isEmpty() && isListNewerThanData())
+                || (context.target().quorum() != Quorum.SERVING
+                        && evidence.disk().filter(DiskEvidence::removed).isPresent())) {
             return Membership.REMOVED;
         }
         return member.isPresent() ? Membership.LISTED : Membership.UNKNOWN;
@@ -154,6 +161,9 @@ final class Assessor {
                             && DiskEvidence.memberIdMismatch(evidence).isMet()
                     ? Data.OTHER_MEMBER
                     : Data.OTHER_CLUSTER;
+        }
+        if (isAmbiguous() && evidence.inMemberList().isUnmet()) {
+            return Data.OTHER_MEMBER;
         }
         if (DiskEvidence.rolledBack(evidence).isMet()) {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;

@@ -37,6 +37,7 @@ import java.util.regex.Pattern;
  * @param walError the reason why the WAL could not be read
  * @param databaseIndex the database's consistent index; empty unless etcd is down and has a snapshot
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
+ * @param removed whether the database file records the removal of its own member; read only while etcd is down
  */
 record DiskEvidence(
         Path directory,
@@ -50,7 +51,8 @@ record DiskEvidence(
         Optional<String> walError,
         OptionalLong databaseIndex,
         Optional<String> databaseCorruption,
-        LocalData data) {
+        LocalData data,
+        boolean removed) {
 
     enum DirectoryState {
         MISSING,

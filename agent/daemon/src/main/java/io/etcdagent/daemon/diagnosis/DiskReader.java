@@ -4,6 +4,7 @@ import io.etcdagent.daemon.assessment.LocalData;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
@@ -101,6 +102,7 @@ public final class DiskReader {
                 .flatMap(name -> SNAPSHOT_NAME.matcher(name).results())
                 .mapToLong(match -> Long.parseUnsignedLong(match.group(1), 16))
                 .max();
+        LocalData data = LocalData.read(walDirectory);
         return new DiskEvidence(
                 directory,
                 state,
@@ -113,7 +115,11 @@ public final class DiskReader {
                 walError.map(reason -> "Cannot read the WAL: " + reason),
                 etcdDown && snapshotIndex.isPresent() ? readDatabaseIndex(databaseFile) : OptionalLong.empty(),
                 checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty(),
-                LocalData.read(walDirectory));
+                data,
+                etcdDown
+                        && data.member()
+                                .filter(owner -> isRemoved(owner, databaseFile))
+                                .isPresent());
     }
 
     /**
@@ -140,6 +146,14 @@ public final class DiskReader {
             return OptionalLong.of(0);
         } catch (IOException | CorruptionException e) {
             return OptionalLong.empty();
+        }
+    }
+
+    private static boolean isRemoved(MemberId member, Path file) {
+        try {
+            return MvccStore.read(file, MvccStore::members).value().removed().contains(member.hex());
+        } catch (IOException | CorruptionException e) {
+            return false;
         }
     }
 

@@ -153,7 +153,9 @@ public final class JoinGates {
     public static Optional<Member> findReplaced(ClusterView cluster, Optional<String> replace, ConfiguredMember local) {
         MemberList list = cluster.members().orElseThrow();
         List<Member> matches = replace.map(list::findByNameOrId)
-                .orElseGet(() -> local.findIn(list).entry().or(() -> local.findAtOtherPort(list)).stream()
+                .orElseGet(() -> list.members().stream()
+                        .filter(member -> local.isOnThisHost(member)
+                                && (!member.isStarted() || member.name().equals(local.name())))
                         .filter(member -> !cluster.isServing(member))
                         .toList());
         return matches.size() == 1 ? Optional.of(matches.get(0)) : Optional.empty();

@@ -116,7 +116,14 @@ final class UniqueWritesTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"2, 20, 5, NONE", "1, 20, 5, CERTAIN", "2, 19, 5, POSSIBLE", "2, 20, 6, POSSIBLE", "2, 20, , POSSIBLE"})
+    @CsvSource({
+        "2, 20, 5, NONE",
+        "9, 30, 5, POSSIBLE",
+        "1, 20, 5, CERTAIN",
+        "2, 19, 5, POSSIBLE",
+        "2, 20, 6, POSSIBLE",
+        "2, 20, , POSSIBLE"
+    })
     void survivor_isComparedWithSourceOfSameCluster(long revision, long index, String source, UniqueWrites.Level level)
             throws IOException {
         writeWal(OLD_CLUSTER, TERM, 20);

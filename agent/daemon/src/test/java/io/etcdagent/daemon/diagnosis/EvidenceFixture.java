@@ -117,7 +117,8 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                segments > 0 ? PRESENT : LocalData.NONE);
+                segments > 0 ? PRESENT : LocalData.NONE,
+                false);
     }
 
     static DiskEvidence diskWithoutData(DirectoryState state) {
@@ -166,7 +167,8 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                lastIndex > 0 ? PRESENT : LocalData.NONE));
+                lastIndex > 0 ? PRESENT : LocalData.NONE,
+                false));
     }
 
     EvidenceFixture uniqueWrites(UniqueWrites.Level level) {

@@ -142,7 +142,8 @@ final class ForgedLogTest {
                 Optional.empty(),
                 OptionalLong.of(50),
                 Optional.empty(),
-                EvidenceFixture.PRESENT);
+                EvidenceFixture.PRESENT,
+                false);
 
         DiagnosisReport report = assertCause(
                 DiagnosisId.DATABASE_BEHIND_SNAPSHOT,

@@ -223,7 +223,10 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
         if (node.isDefragmenting() != state.defragmenting) {
             state.defragmenting = node.isDefragmenting();
             stableSinceNanos = scheduler.nanos();
-            if (state.defragmenting && isRunning(host, OperationKind.DEFRAGMENT)) {
+            // An operator may run etcdctl defrag while the agent's own request is still in the queue.
+            if (state.defragmenting
+                    && isRunning(host, OperationKind.DEFRAGMENT)
+                    && unfinished(host).orElseThrow().phase() != Phase.QUEUE) {
                 checkPeers(host, state);
             }
         }

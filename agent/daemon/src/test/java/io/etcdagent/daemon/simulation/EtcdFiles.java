@@ -5,6 +5,7 @@ import static io.etcdagent.datadir.testing.Protobuf.varint;
 
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.simulation.filesystem.Content;
 import io.etcdagent.datadir.testing.BoltFileWriter;
 import io.etcdagent.datadir.testing.BoltFileWriter.Entry;
@@ -135,6 +136,13 @@ final class EtcdFiles {
         return new BoltFileWriter(PAGE_BYTES, ELEMENTS_PER_PAGE)
                 .bucket("key", keyEntries(data))
                 .inlineBucket("meta", meta)
+                .inlineBucket(
+                        "members_removed",
+                        data.membership().removed().stream()
+                                .map(MemberId::hex)
+                                .sorted()
+                                .map(id -> new Entry(id, "removed"))
+                                .toList())
                 .inlineBucket(
                         "members",
                         data.members().members().stream()

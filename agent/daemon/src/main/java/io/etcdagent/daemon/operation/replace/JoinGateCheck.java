@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.assessment.ConfiguredMember;
+import io.etcdagent.daemon.assessment.DataContents;
 import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -126,8 +127,14 @@ final class JoinGateCheck implements OperationGates {
                 .gates();
     }
 
+    /** Positions in another cluster's log are good enough to move its data aside, but not to suggest deleting it. */
     boolean isDataRedundant() {
-        return verdict != null && verdict.isRedundant();
+        DataContents data = latest().host().data();
+        boolean foreign = latest().cluster().filter(data.owner()::isForeignTo).isPresent();
+        return verdict != null
+                && verdict.isRedundant()
+                && (!foreign
+                        || data.database().filter(DataContents.Database::unused).isPresent());
     }
 
     /** Returns the result of the latest evaluation. */
@@ -295,7 +302,7 @@ final class JoinGateCheck implements OperationGates {
      */
     private static MemberObservation withLiveness(MemberObservation observation, HostState host) {
         boolean aliveElsewhere = host.isEtcdDown() && observation.liveness() == Liveness.ALIVE;
-        return host.configuredMember().sharesPeerUrl(observation.member()) && !aliveElsewhere
+        return host.configuredMember().isOnThisHost(observation.member()) && !aliveElsewhere
                 ? observation.withLiveness(Liveness.DEAD)
                 : observation;
     }

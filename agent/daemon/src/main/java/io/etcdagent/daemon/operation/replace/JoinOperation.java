@@ -458,7 +458,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         replaced.filter(member -> !member.live())
                 .ifPresent(member -> events.enterPhase(
                         Phase.REMOVE, "would remove " + member.label() + " from the cluster (irreversible)"));
-        events.enterPhase(Phase.ADD, "would stop etcd and add " + run.node().memberName() + " as a learner (etcd 3.3: a voter)");
+        events.enterPhase(
+                Phase.ADD, "would stop etcd and add " + run.node().memberName() + " as a learner (etcd 3.3: a voter)");
         events.enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
         events.enterPhase(Phase.MOVE_ASIDE, "would move any old data aside without deleting it");
         events.enterPhase(Phase.PROMOTE, "would start etcd, and promote the new member once it has caught up");

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
@@ -28,6 +27,7 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.net.URI;
 import java.time.Duration;
@@ -237,7 +237,10 @@ public record RollbackAcceptance(
                     + DATA_MISMATCH_REMEDY);
         }
         if (restored.alarms().stream().anyMatch(Alarm::blocksWrites)) {
-            throw new RequestRefusedException(RequestRefusedException.Reason.CONFLICT, Notice.of("An alarm blocks the write that records the acceptance.").withNext(NextStep.diagnose()));
+            throw new RequestRefusedException(
+                    RequestRefusedException.Reason.CONFLICT,
+                    Notice.of("An alarm blocks the write that records the acceptance.")
+                            .withNext(NextStep.diagnose()));
         }
         Map<Member, EtcdConnection> voterConnections = new LinkedHashMap<>();
         for (Member voter : restored.servingVoters()) {
