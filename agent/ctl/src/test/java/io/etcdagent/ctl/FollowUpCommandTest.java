@@ -40,7 +40,14 @@ class FollowUpCommandTest extends CtlFixture {
         String printedCommand = output.substring(output.lastIndexOf(": etcd-agentctl ") + ": etcd-agentctl ".length());
         Process shell = new ProcessBuilder("sh", "-c", "printf '%s\\n' " + printedCommand).start();
         String shellArguments = new String(shell.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        assertEquals(0, ctl(shellArguments.lines().toArray(String[]::new)).exitCode(), printedCommand);
+        if (shellArguments.contains("TEXT")) {
+            assertEquals(2, ctl(shellArguments.lines().toArray(String[]::new)).exitCode(), "pasted as it is");
+        }
+        assertEquals(
+                0,
+                ctl(shellArguments.replace("TEXT", "my reason").lines().toArray(String[]::new))
+                        .exitCode(),
+                printedCommand);
         return Messages.read(agent.requests().get(1).body().getBytes(StandardCharsets.UTF_8), OperationRequest.class);
     }
 
@@ -65,7 +72,7 @@ class FollowUpCommandTest extends CtlFixture {
                         .withBackup("--it's a $(backup).db")
                         .withAcceptLoss(List.of("MEMBERS"))
                         .withOverrides(List.of("intact-data", "no-alarm"))
-                        .withReason("TEXT")
+                        .withReason("my reason")
                         .withSettleSeconds(5.0),
                 request);
     }
@@ -82,7 +89,7 @@ class FollowUpCommandTest extends CtlFixture {
                         .withHook("upgrade")
                         .withAllowOutage(true)
                         .withOverrides(List.of("caught-up"))
-                        .withReason("TEXT"),
+                        .withReason("my reason"),
                 runFollowUp(refusal, "restart", "--hook", "upgrade"));
     }
 
