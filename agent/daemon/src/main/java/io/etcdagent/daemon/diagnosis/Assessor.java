@@ -148,7 +148,10 @@ final class Assessor {
         if (preflight.has(Kind.START_BLOCKED)) {
             return Data.START_BLOCKED;
         }
-        if (DiskEvidence.clusterIdMismatch(evidence).isMet()) {
+        if (DiskEvidence.clusterIdMismatch(evidence).isMet()
+                || evidence.disk()
+                        .filter(disk -> disk.data().isForeignTo(context.target()))
+                        .isPresent()) {
             return Data.OTHER_CLUSTER;
         }
         ConditionResult present = DiskEvidence.dataPresent(evidence);

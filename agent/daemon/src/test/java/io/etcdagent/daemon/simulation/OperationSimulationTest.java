@@ -291,9 +291,12 @@ class OperationSimulationTest {
                     : OperationRequest.of(OperationKind.JOIN)
                             .withEndpoint(host.agentEndpoint().toString());
             // After a fault, systemd may bootstrap a wiped member again, and its data then looks intact.
+            // A survivor that lags behind the source of a rebuild cannot prove that it has the same history.
             run(
                     target,
-                    faults == Faults.RANDOM ? request.withAcceptLoss(List.of(target.name())) : request,
+                    faults == Faults.RANDOM || target != host
+                            ? request.withAcceptLoss(List.of(target.name()))
+                            : request,
                     () -> etcd.node(target.name()).hasQuorum()
                             && voters().contains(target.name())
                             && target.data().orElseThrow().clusterId().equals(clusterId)

@@ -313,7 +313,9 @@ class SafetyRulesTest {
                     "the diagnosis of a lost quorum offers a rebuild",
                     Simulation.LOST_QUORUM,
                     new Mutation(
-                            "diagnosis/NextSteps", "steps.add(rebuild(\"Only if they cannot be restarted\"));", "")),
+                            "advice/RepairPlanner",
+                            ".or(rebuild(\"Only if a majority of the members is permanently lost\"))",
+                            "")),
 
             // The restart lock.
             new Rule(
@@ -575,7 +577,7 @@ class SafetyRulesTest {
                     Simulation.EMPTY_DIRECTORY,
                     new Mutation(
                             "preflight/DataCheck",
-                            "List.of(noData(nextStart, cluster, configuredWal, runningWal))",
+                            "List.of(noData(nextStart, configuredWal, runningWal))",
                             "List.of()")),
             new Rule(
                     "a defragmentation needs room for a copy",
