@@ -25,15 +25,24 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
      * Converts an untrusted entry. A malformed name is sanitized and a malformed URL is omitted. The entry itself is
      * kept, because the member still counts toward the quorum.
      */
-    static Member of(io.etcd.jetcd.api.Member member) {
-        String name = member.getName();
+    public static Member parse(
+            MemberId id, String name, List<String> peerUrls, List<String> clientUrls, boolean learner) {
         return new Member(
-                new MemberId(member.getID()),
+                id,
                 UNSAFE_CHARACTERS
                         .matcher(name.substring(0, Math.min(name.length(), MAX_NAME_LENGTH)))
                         .replaceAll("?"),
-                parseUrls(member.getPeerURLsList()),
-                parseUrls(member.getClientURLsList()),
+                parseUrls(peerUrls),
+                parseUrls(clientUrls),
+                learner);
+    }
+
+    static Member of(io.etcd.jetcd.api.Member member) {
+        return parse(
+                new MemberId(member.getID()),
+                member.getName(),
+                member.getPeerURLsList(),
+                member.getClientURLsList(),
                 member.getIsLearner());
     }
 

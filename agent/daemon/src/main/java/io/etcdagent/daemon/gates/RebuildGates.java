@@ -14,6 +14,8 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.Quorum;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.protocol.GateId;
@@ -25,12 +27,14 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 
 /** The gates for creating a new cluster from the data on this node. */
 public final class RebuildGates {
@@ -48,7 +52,7 @@ public final class RebuildGates {
      * The input of the rebuild gates.
      *
      * @param otherClusters the other clusters that this node's peers serve, by endpoint
-     * @param peers the other members, taken from etcd's settings if no member list is available
+     * @param peers the other members, taken from etcd's settings and data if no member list is available
      * @param corruption the corruption found in the source; empty if there is none or it has not been checked yet
      */
     public record RebuildContext(
@@ -83,19 +87,22 @@ public final class RebuildGates {
         }
 
         /**
-         * Returns the IDs of the members that are in the local data but not in the agent's member list, which can be up
-         * to 30 seconds older than the data. Data that lags behind the cluster is ignored, because its members may have
-         * been removed.
+         * Returns the hosts that have a member in the local data but none in the agent's member list. That list can be 30
+         * seconds older than the data, and either may have been rolled back.
          */
-        private List<String> findUnlistedMembers() {
+        private List<String> findUnlistedHosts() {
             MemberList list = observation.cluster().members().orElse(null);
-            if (list == null || wal instanceof WalState.NotUsed || lag.entries() > 0) {
+            if (list == null || wal instanceof WalState.NotUsed) {
                 return List.of();
             }
-            return source.memberIds().stream()
-                    .filter(id -> list.members().stream()
-                            .noneMatch(member -> member.id().hex().equals(id)))
-                    .sorted()
+            // A restore by etcd 3.4 leaves the previous members in the file, so an ID alone proves nothing.
+            return source.members().stream()
+                    .filter(stored -> list.find(stored.id()).isEmpty()
+                            && list.voters().stream()
+                                    .noneMatch(voter -> voter.hostName().equals(stored.hostName())
+                                            || !Collections.disjoint(voter.peerUrls(), stored.peerUrls())))
+                    .map(Member::hostName)
+                    .distinct()
                     .toList();
         }
 
@@ -157,14 +164,18 @@ public final class RebuildGates {
      *
      * @param description the file and its revision, for messages
      * @param index the consistent index
-     * @param memberIds the hexadecimal IDs of the members stored in the file
+     * @param members the members stored in the file
      * @param error a sentence that explains why the file is unusable; empty if it is usable
      */
     public record DataSource(
-            String description, long revision, long index, Set<String> memberIds, Optional<String> error) {
+            String description, long revision, long index, List<Member> members, Optional<String> error) {
 
         public static DataSource unreadable(String reason) {
-            return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason));
+            return new DataSource("no data", 0, 0, List.of(), Optional.of(reason));
+        }
+
+        public Set<MemberId> memberIds() {
+            return members.stream().map(Member::id).collect(Collectors.toSet());
         }
 
         public boolean isReadable() {
@@ -271,7 +282,7 @@ public final class RebuildGates {
      * that it is committed. If there is no such member, the local one must be named, so that no rebuild is unconfirmed.
      */
     public static GateView checkLoss(RebuildContext context, String localName, OperationRequest request) {
-        List<String> members = new ArrayList<>(context.findUnlistedMembers());
+        List<String> members = new ArrayList<>(context.findUnlistedHosts());
         List<String> findings = new ArrayList<>();
         findings.add("Any writes after revision " + context.source().revision() + " will be lost");
         Lag lag = context.lag();
@@ -281,7 +292,8 @@ public final class RebuildGates {
                             ? ""
                             : ": the source is from another cluster or from before a rebuild"));
         }
-        members.forEach(id -> findings.add("The database lists member " + id + ", which is unknown to this agent"));
+        members.forEach(
+                name -> findings.add("The database lists " + name + ", which is not in the last known member list"));
         for (Peer peer : context.peers()) {
             if (context.mayBeNewer(peer) || (peer.voter() && peer.commitIndex().isEmpty())) {
                 members.add(peer.host());

@@ -378,7 +378,7 @@ final class RepairPlannerTest {
                         Map.of(),
                         peers,
                         new RebuildGates.LocalState(world.process() == ProcessState.RUNNING, OptionalLong.of(9)),
-                        new RebuildGates.DataSource("db", 9, 9, Set.of(), Optional.empty()),
+                        new RebuildGates.DataSource("db", 9, 9, List.of(), Optional.empty()),
                         new RebuildGates.Lag(OptionalLong.of(9), 9),
                         new RebuildGates.WalState.Backlog(0),
                         Optional.empty(),

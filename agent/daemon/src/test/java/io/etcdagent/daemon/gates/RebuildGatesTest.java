@@ -10,6 +10,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.Lag;
@@ -43,7 +45,7 @@ class RebuildGatesTest {
     private Map<URI, MemberList> otherClusters = Map.of();
     private List<Peer> peers = List.of(unresponsivePeer(DEAD), unresponsivePeer(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
-    private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty());
+    private DataSource source = new DataSource("db", 41, 50, List.of(), Optional.empty());
     private Lag lag = new Lag(OptionalLong.of(50), 50);
     private WalState wal = new WalState.Backlog(0);
     private Optional<String> corruption = Optional.empty();
@@ -130,9 +132,27 @@ class RebuildGatesTest {
 
     @Test
     void checkLoss_dataHasMemberThatAgentHasNotSeen_requiresIt() {
-        source = new DataSource("db", 41, 50, Set.of("abc"), Optional.empty());
+        storeMembers(stored("abc", "", "http://new:2380"), stored("abd", "added", "http://added:2380"));
 
-        assertLoss("abc", "lost");
+        assertLoss("added", "lost", "new");
+    }
+
+    @Test
+    void checkLoss_restoreHasLeftPreviousMembersInData_ignoresThem() {
+        Member listed = cluster.cluster().members().orElseThrow().members().get(1);
+        storeMembers(
+                stored("abc", "", listed.peerUrls().get(0).toString()),
+                stored("abd", listed.name(), "http://old:2380"));
+
+        assertLoss("lost");
+    }
+
+    private void storeMembers(Member... members) {
+        source = new DataSource("db", 41, 50, List.of(members), Optional.empty());
+    }
+
+    private static Member stored(String id, String name, String peerUrl) {
+        return Member.parse(MemberId.parse(id), name, List.of(peerUrl), List.of(), false);
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyPage;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
@@ -116,13 +117,12 @@ public final class RebuildCheck {
         HighWaterMark highWaterMark = cluster.members()
                 .map(list -> highWaterLookup.apply(list.clusterId()))
                 .orElse(HighWaterMark.NONE);
-        List<Peer> peers = peers(cluster);
+
         PreStopState localState = preStopState.orElseGet(() -> capturePreStopState(observation));
         DataSource source = restoredData.source(backup);
         DataSource localData = backup.isPresent() ? restoredData.source(Optional.empty()) : source;
-        Set<String> memberIds = cluster.members()
-                .map(list ->
-                        list.members().stream().map(member -> member.id().hex()).collect(Collectors.toSet()))
+        Set<MemberId> memberIds = cluster.members()
+                .map(list -> list.members().stream().map(Member::id).collect(Collectors.toSet()))
                 .orElse(localData.memberIds());
         boolean sameCluster = belongsToCluster(source, memberIds);
 
@@ -157,7 +157,7 @@ public final class RebuildCheck {
                 new RebuildContext(
                         observation,
                         conflictingClusters,
-                        peers,
+                        peers(cluster, localData),
                         new LocalState(localState.aliveVoter(), toOptionalRevision(localRevision)),
                         source,
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
@@ -171,7 +171,7 @@ public final class RebuildCheck {
      * Checks whether the data belongs to the cluster. A database file contains no cluster ID, so this compares the
      * member IDs, which a rebuild always changes.
      */
-    private static boolean belongsToCluster(DataSource data, Set<String> memberIds) {
+    private static boolean belongsToCluster(DataSource data, Set<MemberId> memberIds) {
         return memberIds.isEmpty() || !Collections.disjoint(data.memberIds(), memberIds);
     }
 
@@ -194,9 +194,11 @@ public final class RebuildCheck {
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L));
     }
 
-    private List<Peer> peers(ClusterView cluster) {
+    private List<Peer> peers(ClusterView cluster, DataSource localData) {
         if (cluster.members().isEmpty()) {
-            return restoredData.configuredPeerUrls().stream().map(this::probe).toList();
+            return restoredData.findPeers(localData).entrySet().stream()
+                    .map(peer -> probe(peer.getValue(), peer.getKey()))
+                    .toList();
         }
         MemberId localId = cluster.localId().orElse(null);
         return cluster.observations().stream()
@@ -213,13 +215,13 @@ public final class RebuildCheck {
                 .toList();
     }
 
-    private Peer probe(URI peerUrl) {
+    private Peer probe(String name, URI peerUrl) {
         Liveness liveness = switch (connections.probePort(peerUrl, PORT_TIMEOUT)) {
             case OPEN -> Liveness.ALIVE;
             case REFUSED -> Liveness.DEAD;
             case UNKNOWN -> Liveness.UNKNOWN;
         };
-        String name = restoredData.configuredName(peerUrl);
+
         return new Peer(name + " (" + peerUrl + ")", name, true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 

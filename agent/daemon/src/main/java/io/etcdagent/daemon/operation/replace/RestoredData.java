@@ -9,6 +9,8 @@ import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.storage.AtomicFile;
@@ -18,7 +20,6 @@ import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalWrites;
@@ -36,6 +37,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -115,7 +117,7 @@ public final class RestoredData {
     // ---- the source ----
 
     /** Returns the name of a member according to etcd's settings, or else the host of its peer URL. */
-    String configuredName(URI peerUrl) {
+    private String configuredName(URI peerUrl) {
         return member.flatMap(local -> local.settings().get("initial-cluster")).stream()
                 .flatMap(setting -> Stream.of(setting.value().split(",")))
                 .filter(entry -> entry.endsWith("=" + peerUrl))
@@ -124,12 +126,24 @@ public final class RestoredData {
                 .orElse(UrlHost.of(peerUrl));
     }
 
-    /** Returns the peer URLs of the other members according to etcd's settings. */
-    List<URI> configuredPeerUrls() {
-        return member.stream()
-                .flatMap(local -> local.initialPeerUrls().stream()
-                        .filter(url -> !local.peerUrls().contains(url)))
-                .toList();
+    /**
+     * Returns the names of the other members by peer URL. etcd's settings alone would miss the members that were added
+     * since the bootstrap, and all of them on a host that has joined.
+     */
+    Map<URI, String> findPeers(DataSource localData) {
+        Map<URI, String> peers = new TreeMap<>();
+        member.ifPresent(local -> {
+            local.initialPeerUrls().forEach(url -> peers.put(url, configuredName(url)));
+            localData.members().stream()
+                    .filter(stored ->
+                            !stored.name().equals(local.settings().name().value())
+                                    && !peers.containsValue(stored.hostName()))
+                    .forEach(stored -> stored.peerUrls().stream()
+                            .limit(1)
+                            .forEach(url -> peers.putIfAbsent(url, stored.hostName())));
+            local.peerUrls().forEach(peers::remove);
+        });
+        return peers;
     }
 
     WalWrites readWal() throws IOException {
@@ -167,14 +181,17 @@ public final class RestoredData {
         try {
             Path file = sourceFile(backup);
             MvccStore.Info info = MvccStore.read(file, MvccStore::info).value();
-            List<StoredMember> members =
-                    MvccStore.read(file, MvccStore::members).value().members();
-            // The member names help the operator distinguish backups of different clusters. etcd 3.5.16 does not store
-            // the name of a member that was added later.
-            List<String> names = members.stream()
-                    .map(member -> member.name().isEmpty() ? String.join(",", member.peerUrls()) : member.name())
-                    .distinct()
+            List<Member> members = MvccStore.read(file, MvccStore::members).value().members().stream()
+                    .map(stored -> Member.parse(
+                            MemberId.parse(stored.id()),
+                            stored.name(),
+                            stored.peerUrls(),
+                            stored.clientUrls(),
+                            stored.learner()))
                     .toList();
+            // The names help the operator distinguish backups of different clusters.
+            List<String> names =
+                    members.stream().map(Member::hostName).distinct().toList();
             long index = info.consistentIndex().orElse(0);
             return new DataSource(
                     file + " (revision " + info.revision() + ", applied index " + index + ", modified "
@@ -182,7 +199,7 @@ public final class RestoredData {
                             + "; members: " + String.join(", ", names) + ")",
                     info.revision(),
                     index,
-                    members.stream().map(StoredMember::id).collect(Collectors.toSet()),
+                    members,
                     findBlocker(info));
         } catch (IOException | CorruptionException e) {
             return DataSource.unreadable("Cannot use the source data: " + FileErrors.describe(e) + "."
