@@ -1358,7 +1358,7 @@ components:
         [stopped-for-maintenance, unit-masked, unit-unusable, wiped, unit-setup-failed, killed, start-timed-out,
          start-limit, stopped, changed-since-exit, stray-member, data-dir-not-set, data-dir-missing, rolled-back,
          wal-inconsistent, wal-corrupt, wal-missing, database-behind-snapshot, data-unreadable, disk-full, disk-failing,
-         database-locked, database-corrupt, corrupt-at-start, port-in-use, address-not-available,
+         database-locked, database-corrupt, corrupt-at-start, suspected-corrupt, port-in-use, address-not-available,
          certificate-and-key-swapped, no-certificate-for-https, wal-dir-is-mount-point, tls-files,
          name-not-in-initial-cluster, peer-url-not-in-initial-cluster, host-not-found, v2-leftovers, version-too-old,
          removal-applied-twice, removed, initial-cluster-mismatch, peer-url-mismatch, bootstrap-peers-unreachable,

@@ -32,6 +32,7 @@ public enum DiagnosisId implements WireEnum {
     DATABASE_LOCKED,
     DATABASE_CORRUPT,
     CORRUPT_AT_START,
+    SUSPECTED_CORRUPT,
 
     // Binary, settings and addresses
     PORT_IN_USE,

@@ -117,7 +117,13 @@ final class Assessor {
                 && (data == Data.START_BLOCKED || (evidence.localId().isEmpty() && lookUp().isPresent()))) {
             return Membership.NONE;
         }
-        if (evidence.localId().filter(context.target()::confirmsAbsenceOf).isPresent()
+        // The agent's last known ID says nothing about data that has been replaced since.
+        boolean ownsData = member.isPresent()
+                && member.equals(evidence.disk().flatMap(disk -> disk.data().findOwner(context.target())));
+        if ((!ownsData
+                        && evidence.localId()
+                                .filter(context.target()::confirmsAbsenceOf)
+                                .isPresent())
                 || (member.isEmpty() && isListNewerThanData())
                 || (context.target().quorum() != Quorum.SERVING
                         && evidence.disk().filter(DiskEvidence::removed).isPresent())) {
@@ -183,7 +189,7 @@ final class Assessor {
             case ROLLED_BACK -> Optional.of(Data.ROLLED_BACK);
             case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING, DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT ->
                 Optional.of(Data.DAMAGED);
-            case MEMBER_STALLED, CRASHED_LOADING_DATA, CORRUPT_AT_START -> Optional.of(Data.SUSPECT);
+            case MEMBER_STALLED, CRASHED_LOADING_DATA, CORRUPT_AT_START, SUSPECTED_CORRUPT -> Optional.of(Data.SUSPECT);
             // Any host that reaches the peer port can trigger the log line.
             case MEMBER_ID_MISMATCH -> match.proven() ? Optional.of(Data.OTHER_MEMBER) : Optional.empty();
             case REMOVED -> match.isConfirmed() ? Optional.empty() : Optional.of(Data.SUSPECT);

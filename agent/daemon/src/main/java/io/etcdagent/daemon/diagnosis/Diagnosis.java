@@ -89,15 +89,9 @@ final class Diagnosis {
                 matches.add(new Match(failure, quotesExit ? exitLine : currentLine, proof, true));
             } else if (line.isPresent()) {
                 List<ConditionResult> preconditions = evaluate(failure.preconditions(), evidence);
-                Optional<String> contradiction = evidence.change()
-                        .map(FileChange::describe)
-                        .or(() -> preconditions.stream()
-                                .filter(ConditionResult::isUnmet)
-                                .map(ConditionResult::message)
-                                .findFirst())
-                        .or(() -> failure.severity() == Severity.FATAL && !isConfirmed(failure, preconditions)
-                                ? ExitEvidence.contradiction(evidence)
-                                : Optional.empty());
+                Optional<String> contradiction = isConfirmed(failure, preconditions)
+                        ? Optional.empty()
+                        : findContradiction(failure, preconditions, evidence);
                 if (contradiction.isPresent()) {
                     ruledOut.add(new RuledOutView(failure.id().wireName(), line.get(), contradiction.get()));
                 } else {
@@ -110,6 +104,19 @@ final class Diagnosis {
                 .sorted(Comparator.comparing(match -> match.failure().severity()))
                 .toList();
         return withPreflight(relevantMatches, evidence);
+    }
+
+    private static Optional<String> findContradiction(
+            Failure failure, List<ConditionResult> preconditions, Evidence evidence) {
+        boolean needsErrorExit = failure.severity() == Severity.FATAL
+                && !(failure.id() == DiagnosisId.REMOVED && ExitEvidence.hasExitedByItself(evidence));
+        return evidence.change()
+                .map(FileChange::describe)
+                .or(() -> preconditions.stream()
+                        .filter(ConditionResult::isUnmet)
+                        .map(ConditionResult::message)
+                        .findFirst())
+                .or(() -> needsErrorExit ? ExitEvidence.contradiction(evidence) : Optional.empty());
     }
 
     /** Adds the findings about etcd's next start, unless a failure already explains them. */
@@ -185,7 +192,7 @@ final class Diagnosis {
 
     /**
      * Returns whether the disk or the cluster confirms a logged data problem. A confirmed problem is reported
-     * regardless of how etcd exited. See {@link Failure#preconditions}.
+     * regardless of how etcd exited and of what has changed since. See {@link Failure#preconditions}.
      */
     private static boolean isConfirmed(Failure failure, List<ConditionResult> preconditions) {
         return failure.recovery() == RecoveryAdvice.RECOMMENDED

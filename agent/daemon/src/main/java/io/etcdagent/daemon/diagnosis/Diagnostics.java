@@ -119,7 +119,7 @@ public final class Diagnostics {
         Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
                 ? findChangeAfterExit(invocation, observation.unit().flatMap(UnitState::since), member, skippedChecks)
                 : Optional.empty();
-        boolean checkDatabase = change.isEmpty() && mayBeDatabaseCrash(invocation);
+        boolean checkDatabase = mayBeDatabaseCrash(invocation);
         Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, etcdDown, checkDatabase));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
         return new Evidence(

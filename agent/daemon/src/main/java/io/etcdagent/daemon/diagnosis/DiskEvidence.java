@@ -38,6 +38,7 @@ import java.util.regex.Pattern;
  * @param databaseIndex the database's consistent index; empty unless etcd is down and has a snapshot
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
  * @param removed whether the database file records the removal of its own member; read only while etcd is down
+ * @param corruptAlarm whether the database file records an active CORRUPT alarm; read only while etcd is down
  */
 record DiskEvidence(
         Path directory,
@@ -52,7 +53,8 @@ record DiskEvidence(
         OptionalLong databaseIndex,
         Optional<String> databaseCorruption,
         LocalData data,
-        boolean removed) {
+        boolean removed,
+        boolean corruptAlarm) {
 
     enum DirectoryState {
         MISSING,
@@ -132,7 +134,7 @@ record DiskEvidence(
         // A client can predict the WAL's last index and forge this line, so the line must be consistent with the unit's
         // exit status.
         Matcher panic = LOST_ENTRIES.matcher(
-                ExitEvidence.exitLine(evidence).map(LogLine::message).orElse(""));
+                ExitEvidence.lastExitLine(evidence).map(LogLine::message).orElse(""));
         if (!panic.find()) {
             return ConditionResult.unknown("etcd did not exit with that error.");
         }
@@ -171,6 +173,15 @@ record DiskEvidence(
 
     static ConditionResult databaseCorrupt(Evidence evidence) {
         return ConditionResult.metIfPresent(evidence.disk().flatMap(DiskEvidence::databaseCorruption));
+    }
+
+    /** Met if the cluster's CORRUPT alarm was disarmed while this member was down. */
+    static ConditionResult stoppedDuringCorruptAlarm(Evidence evidence) {
+        return ConditionResult.of(
+                evidence.disk().filter(DiskEvidence::corruptAlarm).isPresent()
+                        && evidence.quorumWithoutMember().isMet()
+                        && Evidence.alarmActive("CORRUPT").evaluate(evidence).isUnmet(),
+                "Its database file records a CORRUPT alarm, which the other members have since disarmed.");
     }
 
     static ConditionResult directoryUnreadable(Evidence evidence) {

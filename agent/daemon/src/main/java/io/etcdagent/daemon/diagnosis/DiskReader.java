@@ -119,7 +119,8 @@ public final class DiskReader {
                 etcdDown
                         && data.member()
                                 .filter(owner -> isRemoved(owner, databaseFile))
-                                .isPresent());
+                                .isPresent(),
+                etcdDown && hasCorruptAlarm(databaseFile));
     }
 
     /**
@@ -152,6 +153,14 @@ public final class DiskReader {
     private static boolean isRemoved(MemberId member, Path file) {
         try {
             return MvccStore.read(file, MvccStore::members).value().removed().contains(member.hex());
+        } catch (IOException | CorruptionException e) {
+            return false;
+        }
+    }
+
+    private static boolean hasCorruptAlarm(Path file) {
+        try {
+            return MvccStore.read(file, MvccStore::hasCorruptAlarm).value();
         } catch (IOException | CorruptionException e) {
             return false;
         }

@@ -50,9 +50,20 @@ final class ExitEvidence {
                 : Optional.empty();
     }
 
+    /** A removed member exits with status 0. After a stop, etcd kills itself with SIGTERM (osutil.HandleInterrupts). */
+    static boolean hasExitedByItself(Evidence evidence) {
+        return evidence.unitStopped().isMet()
+                && evidence.observation().unit().orElseThrow().exitStatus() == 0;
+    }
+
     /** Returns the error that etcd logged when it exited, or empty if it did not exit or the log is outdated. */
     static Optional<LogLine> exitLine(Evidence evidence) {
-        InvocationLog invocation = evidence.invocationLog();
+        return evidence.change().isPresent() ? Optional.empty() : lastExitLine(evidence);
+    }
+
+    /** Like {@link #exitLine}, even if files have changed since. The caller must confirm that the error still applies. */
+    static Optional<LogLine> lastExitLine(Evidence evidence) {
+        InvocationLog invocation = evidence.log().relevantInvocation();
         UnitState unit = evidence.observation().unit().orElse(null);
         boolean failed = unit != null && unit.mainPid() == 0 && unit.result().equals("exit-code");
         return invocation

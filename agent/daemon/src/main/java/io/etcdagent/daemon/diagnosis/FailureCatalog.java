@@ -297,7 +297,14 @@ final class FailureCatalog {
                     .nextStep("Compare the other members, using the same --rev for all", "{etcdctl} endpoint hashkv")
                     .thenRetry()
                     .build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
-
+            failure(DiagnosisId.SUSPECTED_CORRUPT, FATAL)
+                    .kind(DATA)
+                    .provenBy(DiskEvidence::stoppedDuringCorruptAlarm)
+                    .describe(
+                            "{member} was stopped during a CORRUPT alarm, so its data may differ from that of its peers.")
+                    .build(
+                            "Do not start it unless its hash matched theirs: it would serve its own data.",
+                            OPERATOR_DECISION),
             // Binary, settings and addresses
             failure(DiagnosisId.PORT_IN_USE, FATAL)
                     .logPatterns("bind: address already in use")

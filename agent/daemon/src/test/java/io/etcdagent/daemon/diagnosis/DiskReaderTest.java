@@ -336,6 +336,20 @@ final class DiskReaderTest {
     }
 
     @Test
+    void diagnose_settingsChangedAfterExit_keepsErrorThatDiskConfirms(@TempDir Path etc) throws IOException {
+        writeWal();
+        List<Path> settings = List.of(Files.createFile(etc.resolve("etcd.env")));
+        EvidenceFixture failed = failedAt(Instant.now().minusSeconds(60));
+        String panic = "panic: tocommit(90) is out of range [lastIndex(%d)]. Was the raft log corrupted?";
+
+        assertFinding(
+                DiagnosisId.ROLLED_BACK, "", diagnose(failed, Map.of(), unit(settings, panic.formatted(LAST_INDEX))));
+        // The operator has put other data in place.
+        assertFinding(
+                DiagnosisId.CHANGED_SINCE_EXIT, "", diagnose(failed, Map.of(), unit(settings, panic.formatted(5))));
+    }
+
+    @Test
     void diagnose_filesChangedAfterExit_ignoresError(@TempDir Path etc) throws IOException {
         writeWal();
         List<Path> settings = List.of(Files.createFile(etc.resolve("etcd.env")));

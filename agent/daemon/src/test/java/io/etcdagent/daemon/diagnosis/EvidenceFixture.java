@@ -118,6 +118,7 @@ public final class EvidenceFixture {
                 OptionalLong.empty(),
                 Optional.empty(),
                 segments > 0 ? PRESENT : LocalData.NONE,
+                false,
                 false);
     }
 
@@ -168,6 +169,7 @@ public final class EvidenceFixture {
                 OptionalLong.empty(),
                 Optional.empty(),
                 lastIndex > 0 ? PRESENT : LocalData.NONE,
+                false,
                 false));
     }
 

@@ -143,6 +143,7 @@ final class ForgedLogTest {
                 OptionalLong.of(50),
                 Optional.empty(),
                 EvidenceFixture.PRESENT,
+                false,
                 false);
 
         DiagnosisReport report = assertCause(

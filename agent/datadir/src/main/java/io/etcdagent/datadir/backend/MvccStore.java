@@ -120,6 +120,13 @@ public final class MvccStore {
             long leaseBytes,
             List<String> alarms) {}
 
+    /** Returns whether a CORRUPT alarm was active when this file was last written. */
+    public boolean hasCorruptAlarm() throws IOException, CorruptionException {
+        List<Long> types = new ArrayList<>();
+        walk("alarm", (key, value) -> types.add(new ProtoMessage(key).varint(2)));
+        return types.contains(2L);
+    }
+
     /** Returns the cluster version, or empty if it has not been decided yet. */
     public Optional<String> clusterVersion() throws IOException, CorruptionException {
         return parseString(readBucket("cluster").get("clusterVersion"));
