@@ -23,7 +23,9 @@ import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
+import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.diagnosis.Context;
@@ -234,6 +236,8 @@ final class HostServices implements AgentCore.Extension {
                 this::nextSteps,
                 pendingRestart::check,
                 this::listenUrls,
+                endpoints ->
+                        EtcdctlCommand.of(endpoints, configTracker.current().member()),
                 new MemberData(dataDirectory(), state.directory()),
                 new StagingEtcd(
                         () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),
@@ -272,7 +276,7 @@ final class HostServices implements AgentCore.Extension {
                 target,
                 inspector.compare(observation, target),
                 state.operationStore().withoutExpectedFindings(host.preflight().check(target)),
-                cachedDisruption(),
+                view.members().equals(target.members()) ? cachedDisruption() : readDisruption(target),
                 target.quorum() == Quorum.SERVING ? Optional.empty() : restoredData.bestSource());
     }
 
@@ -287,6 +291,15 @@ final class HostServices implements AgentCore.Extension {
         return RepairPlanner.plan(diagnostics.assessCached(
                         observation, configTracker.current().member(), context))
                 .steps();
+    }
+
+    private Optional<Disruption> readDisruption(ClusterView otherCluster) {
+        try {
+            return cluster.disruptionRecordOf(otherCluster).read().map(StoredDisruption::disruption);
+        } catch (CoordinationException e) {
+            // The join's own gate reports a record that cannot be read.
+            return Optional.empty();
+        }
     }
 
     private Optional<Disruption> cachedDisruption() {

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.assessment;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Quorum;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
@@ -69,11 +68,10 @@ public record DataInspector(
 
     private Optional<RebuildRecord> readRecord(ClusterView target) {
         String clusterId = target.members().orElseThrow().clusterId().hex();
-        Optional<URI> endpoint =
-                target.observation(target.servingVoters().get(0).id()).flatMap(MemberObservation::endpoint);
+
         try {
             return connections
-                    .get(endpoint.orElseThrow())
+                    .get(target.servingEndpoints().get(0))
                     .get(keys.rebuild(), CALL_TIMEOUT)
                     .flatMap(RebuildRecord.FORMAT::tryRead)
                     .filter(record -> record.clusterId().equals(clusterId));

@@ -278,13 +278,13 @@ public record ClusterView(
     }
 
     /**
-     * Returns whether the cluster is serving without acknowledged writes that the local member, which is down, may still
+     * Returns whether the cluster is serving without acknowledged writes that the local member, which is not, may still
      * have. Its log may then have diverged, which the positions no longer show once the cluster has overtaken it.
      */
     public boolean mayLackLocalWrites() {
         return dataLoss.cluster().isPresent()
                 && quorum() == Quorum.SERVING
-                && localMember().filter(member -> status(member.id()).isEmpty()).isPresent();
+                && localMember().filter(member -> !isServing(member)).isPresent();
     }
 
     /** Returns each other cluster once, although it may be live at several endpoints. */
@@ -392,6 +392,13 @@ public record ClusterView(
     public List<Member> servingVoters() {
         return members.map(MemberList::voters).orElse(List.of()).stream()
                 .filter(this::isServing)
+                .toList();
+    }
+
+    /** Returns the endpoints at which the {@link #servingVoters} have responded. */
+    public List<URI> servingEndpoints() {
+        return servingVoters().stream()
+                .flatMap(voter -> observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
                 .toList();
     }
 

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
 
@@ -19,10 +19,11 @@ public final class EtcdctlCommand {
      * member's TLS files.
      */
     public static String of(ClusterView cluster, Optional<LocalMember> localMember) {
-        String endpoints = cluster.servingVoters().stream()
-                .flatMap(voter -> cluster.observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
-                .map(URI::toString)
-                .collect(Collectors.joining(","));
+        return of(cluster.servingEndpoints(), localMember);
+    }
+
+    public static String of(List<URI> urls, Optional<LocalMember> localMember) {
+        String endpoints = urls.stream().map(URI::toString).collect(Collectors.joining(","));
         return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + ShellWords.quote(endpoints) + " ")
                 + assignment("ETCDCTL_CACERT", localMember.flatMap(LocalMember::ca))
                 + assignment("ETCDCTL_CERT", localMember.flatMap(LocalMember::certificate))

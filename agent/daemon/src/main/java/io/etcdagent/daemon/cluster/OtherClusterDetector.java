@@ -267,10 +267,7 @@ public final class OtherClusterDetector implements AutoCloseable {
             // since the check.
             return !isEndpoint(view, url);
         }
-        for (Member voter : view.servingVoters()) {
-            URI endpoint = view.observation(voter.id())
-                    .flatMap(MemberObservation::endpoint)
-                    .orElseThrow();
+        for (URI endpoint : view.servingEndpoints()) {
             if (fetchConfirmedList(endpoint).equals(currentList)) {
                 return fetchConfirmedList(url).equals(list);
             }

@@ -50,9 +50,11 @@ public final class DiskSpaceGate {
     /**
      * Checks a local or remote member before it is defragmented to clear the NOSPACE alarm. The next steps point to the
      * member's host, where an agent can measure the disk directly.
+     *
+     * @param etcdctl the start of an etcdctl command for that member
      */
     public static GateView checkForAlarmClearing(
-            MemberObservation observation, boolean isLocal, OptionalLong freeBytes) {
+            MemberObservation observation, boolean isLocal, OptionalLong freeBytes, String etcdctl) {
         Member member = observation.member();
         long requiredBytes = observation.status().orElseThrow().defragmentSpaceBytes();
         NextStep clearOnHost = Steps.CLEAR_ALARM.withPurpose("").on(member.hostName());
@@ -63,7 +65,7 @@ public final class DiskSpaceGate {
         NextStep defragment = new NextStep(
                 (isLocal ? "Check the free space on this host" : "If that host has no agent, check its free space")
                         + ", then run",
-                "etcdctl --endpoints " + observation.endpoint().orElseThrow() + " --command-timeout 1h defrag");
+                etcdctl + " --command-timeout 1h defrag");
         NextStep clear = Steps.CLEAR_ALARM.withPurpose("After that");
         String evidence = describeUnknownSpace(member.label(), requiredBytes);
         GateResult result =

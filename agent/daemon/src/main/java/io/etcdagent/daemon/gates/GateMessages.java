@@ -15,9 +15,9 @@ final class GateMessages {
     static final NextStep SHOW_ALARMS = new NextStep("To inspect the alarms", "etcd-agentctl alarms");
     static final NextStep SHOW_LOCK = new NextStep("To inspect the restart lock", "etcd-agentctl lock");
 
-    static final String ENDPOINT_STATUS_COMMAND = "etcdctl endpoint status --cluster -w table";
-    static final NextStep AWAIT_ELECTION = new NextStep("Wait for the election, then run", ENDPOINT_STATUS_COMMAND);
-    static final NextStep AWAIT_CATCH_UP = new NextStep("To follow the progress", ENDPOINT_STATUS_COMMAND);
+    static final String MEMBERS_COMMAND = "etcd-agentctl members";
+    static final NextStep AWAIT_ELECTION = new NextStep("Wait for the election, then run", MEMBERS_COMMAND);
+    static final NextStep AWAIT_CATCH_UP = new NextStep("To follow the progress", MEMBERS_COMMAND);
 
     private GateMessages() {}
 

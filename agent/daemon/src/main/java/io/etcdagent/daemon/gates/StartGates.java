@@ -184,7 +184,7 @@ public final class StartGates {
         return fail(
                 "Expected " + describe(memberId, clusterId) + ", found " + actual + ".",
                 new NextStep("To check the data directory and the initial cluster", manualCommands.settings()),
-                new NextStep("To compare with the member list", "etcdctl member list -w table"));
+                new NextStep("To compare with the member list", GateMessages.MEMBERS_COMMAND));
     }
 
     private static String describe(MemberId member, ClusterId cluster) {

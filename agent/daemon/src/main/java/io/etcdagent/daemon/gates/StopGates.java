@@ -5,7 +5,7 @@ import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_CATCH_UP;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
-import static io.etcdagent.daemon.gates.GateMessages.ENDPOINT_STATUS_COMMAND;
+import static io.etcdagent.daemon.gates.GateMessages.MEMBERS_COMMAND;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
 import static io.etcdagent.daemon.gates.GateMessages.join;
 import static io.etcdagent.daemon.gates.GateMessages.joinSentences;
@@ -191,9 +191,7 @@ public final class StopGates {
                             + status.clusterId().hex());
             return fail(
                     "The member list is from cluster " + list.clusterId().hex() + ", but " + details + ".",
-                    new NextStep(
-                            "To find the member with the wrong data or URL",
-                            "etcdctl endpoint status --cluster -w json"));
+                    new NextStep("To find the member with the wrong data or URL", MEMBERS_COMMAND));
         }
         return pass(statuses.size() + " of " + list.members().size() + " members of cluster "
                 + list.clusterId().hex() + " are reachable.");
@@ -427,7 +425,7 @@ public final class StopGates {
                     ? pass(evidence)
                     : fail(
                             evidence + " Its lease was not renewed in time.",
-                            new NextStep("To check for slow members", ENDPOINT_STATUS_COMMAND));
+                            new NextStep("To check for slow members", MEMBERS_COMMAND));
         }
         if (lock instanceof LockState.Free) {
             return pass("The restart lock is free.");

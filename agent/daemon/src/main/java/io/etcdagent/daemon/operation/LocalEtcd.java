@@ -23,6 +23,7 @@ public final class LocalEtcd {
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
     private final Supplier<List<URI>> listenUrls;
+    private final Function<List<URI>, String> etcdctl;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Function<HealthObservation, Assessment> assessor;
@@ -35,6 +36,7 @@ public final class LocalEtcd {
             EtcdConnections connections,
             Supplier<URI> endpoint,
             Supplier<List<URI>> listenUrls,
+            Function<List<URI>, String> etcdctl,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Function<HealthObservation, Assessment> assessor,
@@ -45,6 +47,7 @@ public final class LocalEtcd {
         this.connections = connections;
         this.endpoint = endpoint;
         this.listenUrls = listenUrls;
+        this.etcdctl = etcdctl;
         this.preflight = preflight;
         this.pendingRestart = pendingRestart;
         this.assessor = assessor;
@@ -69,6 +72,11 @@ public final class LocalEtcd {
     /** Returns the addresses of this host at which etcd accepts connections while it is running. */
     List<URI> listenUrls() {
         return listenUrls.get();
+    }
+
+    /** Returns the start of an etcdctl command for these endpoints, with this host's TLS files. */
+    public String etcdctl(List<URI> endpoints) {
+        return etcdctl.apply(endpoints);
     }
 
     /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */

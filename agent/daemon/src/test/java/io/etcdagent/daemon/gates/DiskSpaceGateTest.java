@@ -40,7 +40,8 @@ class DiskSpaceGateTest {
                 DiskSpaceGate.checkLocalMember(cluster, freeBytes, OVERRIDE).passed());
         assertEquals(
                 passes,
-                DiskSpaceGate.checkForAlarmClearing(cluster.observation(id(1)).orElseThrow(), false, freeBytes)
+                DiskSpaceGate.checkForAlarmClearing(
+                                cluster.observation(id(1)).orElseThrow(), false, freeBytes, "etcdctl")
                         .passed());
     }
 
@@ -62,7 +63,7 @@ class DiskSpaceGateTest {
         assertFalse(DiskSpaceGate.checkLocalMember(cluster, unknown, Set.of()).passed());
         assertTrue(DiskSpaceGate.checkLocalMember(cluster, unknown, OVERRIDE).passed());
         assertFalse(
-                DiskSpaceGate.checkForAlarmClearing(cluster.observation(id(2)).orElseThrow(), false, unknown)
+                DiskSpaceGate.checkForAlarmClearing(cluster.observation(id(2)).orElseThrow(), false, unknown, "etcdctl")
                         .passed());
     }
 }

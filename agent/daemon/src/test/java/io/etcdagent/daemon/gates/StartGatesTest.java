@@ -279,8 +279,7 @@ class StartGatesTest extends AbstractGatesTest {
         String log = "journalctl -u etcd-main.service -n 50";
         assertMessages(cluster, GateId.UNIT_ACTIVE, "", status, log);
         assertMessages(cluster, GateId.RESTARTED, "", status);
-        assertMessages(
-                cluster, GateId.SAME_MEMBER, "", "systemctl cat etcd-main.service", "etcdctl member list -w table");
+        assertMessages(cluster, GateId.SAME_MEMBER, "", "systemctl cat etcd-main.service", "etcd-agentctl members");
         for (GateId gate : List.of(GateId.LOCAL_LINEARIZABLE_READ, GateId.APPLIED_CAUGHT_UP)) {
             assertMessages(cluster, gate, "", log);
         }

@@ -65,7 +65,7 @@ public sealed interface Command {
     record RemoveMember(String id) implements Command {}
 
     /** The command {@code etcdctl defrag}. */
-    record Defragment(String endpoint) implements Command {}
+    record Defragment() implements Command {}
 
     /** The command {@code etcdctl member update}. */
     record UpdateMember(String id, String peerUrl) implements Command {}

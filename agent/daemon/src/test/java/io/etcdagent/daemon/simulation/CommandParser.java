@@ -188,7 +188,7 @@ public final class CommandParser {
         }
         if (flag("defrag")) {
             option("--command-timeout");
-            return new Command.Defragment(requiredOption("--endpoints"));
+            return new Command.Defragment();
         }
         return switch (next() + " " + next()) {
             case "member list" -> Report.OTHER;

@@ -44,6 +44,7 @@ final class Shell {
     private static final Pattern FIRST_ENDPOINT = Pattern.compile("ETCDCTL_ENDPOINTS=([^, ]+)");
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration AGENT_RESTART_TIME = Duration.ofSeconds(10);
+    private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
     /** After this time the operator presses Ctrl-C, and the operation continues in the background. */
@@ -260,8 +261,8 @@ final class Shell {
             call(host, api -> api.operations().cancel(cancel.operation(), OPERATOR));
         } else if (command instanceof Command.RemoveMember remove) {
             etcdctl(host, line).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
-        } else if (command instanceof Command.Defragment defragment) {
-            connect(host, defragment.endpoint()).defragment(FOLLOW_TIMEOUT);
+        } else if (command instanceof Command.Defragment) {
+            etcdctl(host, line).defragment(FOLLOW_TIMEOUT);
         } else if (command instanceof Command.UpdateMember update) {
             etcdctl(host, line)
                     .updateMember(MemberId.parse(update.id()), List.of(URI.create(update.peerUrl())), CALL_TIMEOUT);
@@ -276,15 +277,22 @@ final class Shell {
     /** Submits a request. Like etcd-agentctl, waits for an agent that restarts to reload etcd's settings. */
     private OperationView submit(SimulatedHost host, OperationRequest request)
             throws ApiException, RequestRefusedException, AgentUnreachableException {
-        try {
-            return call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
-        } catch (ApiException e) {
-            if (!e.problem().type().equals(ProblemType.RESTARTING.uri())) {
-                throw e;
+        boolean restarting = false;
+        for (long deadline = scheduler.deadlineAfter(AGENT_RESTART_TIMEOUT); ; ) {
+            try {
+                return call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
+            } catch (ApiException e) {
+                restarting = e.problem().type().equals(ProblemType.RESTARTING.uri());
+                if (!restarting || scheduler.nanos() >= deadline) {
+                    throw e;
+                }
+            } catch (AgentUnreachableException e) {
+                if (!restarting || scheduler.nanos() >= deadline) {
+                    throw e;
+                }
             }
+            scheduler.sleep(AGENT_RESTART_TIME, "await the agent on", host.name());
         }
-        scheduler.sleep(AGENT_RESTART_TIME, "await the agent on", host.name());
-        return call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
     }
 
     private OperationView runOperation(SimulatedHost host, OperationRequest request)

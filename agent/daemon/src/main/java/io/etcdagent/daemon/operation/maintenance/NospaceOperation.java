@@ -280,7 +280,8 @@ final class NospaceOperation extends Operation {
         return DiskSpaceGate.checkForAlarmClearing(
                 member,
                 isLocal,
-                isLocal ? storage.localFree().get() : storage.reportedFree().apply(id));
+                isLocal ? storage.localFree().get() : storage.reportedFree().apply(id),
+                localEtcd.etcdctl(member.endpoint().stream().toList()));
     }
 
     private static String describeSize(MemberObservation observation) {
@@ -480,8 +481,8 @@ final class NospaceOperation extends Operation {
                     .withDetail("Do not delete the agents' own keys.")
                     .withNext("To see what uses the space", "etcd-agentctl prefixes")
                     .withNext(
-                            "To delete keys, with the ETCDCTL_* variables set for this cluster",
-                            "etcdctl del --prefix PREFIX");
+                            "To delete keys",
+                            localEtcd.etcdctl(List.of(localEtcd.endpoint())) + " del --prefix PREFIX");
             throw OperationAbortedException.incomplete(withQuotaSteps(notice, sizeAfter), List.of());
         }
     }

@@ -100,10 +100,6 @@ final class MemberReplacement {
             Phase.COMPARE,
             Phase.CLEANUP);
 
-    private static final NextStep COMPARE_HASHES = new NextStep(
-            "To compare the hashes (add --rev to use one revision for all members)",
-            "etcdctl --command-timeout=10m endpoint hashkv --cluster");
-
     private static final String SUPERSEDED =
             "The cluster has lost its quorum, and another cluster is live on its hosts.";
 
@@ -370,8 +366,8 @@ final class MemberReplacement {
                 .withNext("To follow the progress", "etcd-agentctl status");
         if (plan().added().isPresent() && !isBefore(Phase.PROMOTE)) {
             notice = notice.withNext(new NextStep(
-                            "To abort, remove the new member by running on a healthy host",
-                            "etcdctl member remove " + plan().added().get().hex())
+                            "To abort, remove the new member",
+                            etcdctl("member remove " + plan().added().get().hex()))
                     .optional());
         }
         return OperationResult.unfinished(notice);
@@ -762,7 +758,7 @@ final class MemberReplacement {
                 Notice.of(extension.describeOutcome() + " and remains a learner.")
                         .withNext(
                                 "To promote it",
-                                "etcdctl member promote " + run.node().member().hex()));
+                                etcdctl("member promote " + run.node().member().hex())));
     }
 
     // ---- compare the data ----
@@ -791,12 +787,12 @@ final class MemberReplacement {
                     OperationState.SUCCEEDED,
                     successNotice
                             .withDetail("Cannot compare its data with another member: " + inconclusive.reason())
-                            .withNext(COMPARE_HASHES));
+                            .withNext(compareHashesStep()));
         }
         String mismatch = ((ComparisonResult.Mismatch) result).message();
         Notice mismatchNotice = Notice.of("Data mismatch. " + mismatch)
                 .withDetail("Restarts are blocked. Find the cause before restarting or removing any member.")
-                .withNext(COMPARE_HASHES)
+                .withNext(compareHashesStep())
                 .withNext(new NextStep("To accept the mismatch and allow restarts", "etcd-agentctl cancel " + run.id())
                         .onlyIf(NextStep.Condition.LOSS_ACCEPTED));
         awaitingAcknowledgment = true;
@@ -810,6 +806,16 @@ final class MemberReplacement {
                 Notice.of(extension.describeOutcome() + ", but its data differs from that of the other members.")
                         .withDetail(mismatch)
                         .withDetail("An operator acknowledged the mismatch."));
+    }
+
+    private NextStep compareHashesStep() {
+        return new NextStep(
+                "To compare the hashes (add --rev to use one revision for all members)",
+                etcdctl("--command-timeout=10m endpoint hashkv"));
+    }
+
+    private String etcdctl(String arguments) {
+        return localEtcd.etcdctl(observer.observeCluster().servingEndpoints()) + " " + arguments;
     }
 
     /**
