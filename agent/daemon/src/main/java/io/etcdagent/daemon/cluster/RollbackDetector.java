@@ -29,6 +29,7 @@ import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -525,16 +526,15 @@ public final class RollbackDetector implements AutoCloseable {
         String successorId = successor.members().clusterId().hex();
         String currentId =
                 view.clusterMismatch().orElseThrow().expectedCluster().hex();
+        return readAcceptance(successor.endpoint())
+                .filter(stored -> stored.clusterId().equals(successorId)
+                        && stored.previousClusterId().equals(currentId))
+                .map(stored -> successor.members());
+    }
+
+    private Optional<Acceptance> readAcceptance(URI endpoint) {
         try {
-            Acceptance storedAcceptance = connections
-                    .get(successor.endpoint())
-                    .get(acceptanceKey(), CALL_TIMEOUT)
-                    .flatMap(this::parseAcceptance)
-                    .orElse(null);
-            boolean isSuccessor = storedAcceptance != null
-                    && storedAcceptance.clusterId().equals(successorId)
-                    && storedAcceptance.previousClusterId().equals(currentId);
-            return isSuccessor ? Optional.of(successor.members()) : Optional.empty();
+            return connections.get(endpoint).get(acceptanceKey(), CALL_TIMEOUT).flatMap(this::parseAcceptance);
         } catch (EtcdException e) {
             log.debug("Cannot read {}: {}", acceptanceKey(), e.getMessage());
             return Optional.empty();
@@ -575,27 +575,30 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Compares the view with the cluster's mark immediately, so that the cluster is not reported as healthy right after
-     * a restore. Makes no request unless the cluster is behind. Thread-safe.
+     * Compares the view with the cluster's mark and with the latest acceptance immediately, so that the cluster is neither
+     * reported as healthy right after a restore, nor as rolled back right after that was accepted on another host. Makes
+     * no request unless a loss is suspected. Thread-safe.
      */
     public ClusterView recheck(ClusterView view) {
-        PersistedState current = state;
-        MemberList list = view.members().orElse(null);
-        boolean behind = Long.compareUnsigned(
-                        view.maxCommitIndex(), current.clusterMark().index())
-                < 0;
-        if (list == null
-                || isLocalFinding(current.lostWrites())
-                || view.servingVoters().isEmpty()
-                || !behind) {
+        boolean behind =
+                Long.compareUnsigned(view.maxCommitIndex(), state.clusterMark().index()) < 0;
+        if (view.servingVoters().isEmpty()
+                || (!behind && state.lostWrites() == null && state.rollbacks().isEmpty())) {
             return view;
         }
-        mutex.run(() -> {
-            if (list.clusterId().hex().equals(clusterId)) {
-                checkForLostWrites(new HealthObservation(view, Optional.empty(), Optional.empty(), time.now()), list);
-                save();
-            }
-        });
+        MemberList list = view.members().orElseThrow();
+        readAcceptance(view.servingEndpoints().get(0))
+                .filter(stored -> stored.generation() > acceptedGeneration())
+                .ifPresent(this::apply);
+        if (behind && !isLocalFinding(state.lostWrites())) {
+            mutex.run(() -> {
+                if (list.clusterId().hex().equals(clusterId)) {
+                    checkForLostWrites(
+                            new HealthObservation(view, Optional.empty(), Optional.empty(), time.now()), list);
+                    save();
+                }
+            });
+        }
         return view.toBuilder().dataLoss(lossesIn(list.clusterId())).build();
     }
 
@@ -660,6 +663,11 @@ public final class RollbackDetector implements AutoCloseable {
                 Map.copyOf(claims),
                 Optional.ofNullable(current.lostWrites()).map(Loss::describeClusterLoss),
                 unsupportedKeys);
+    }
+
+    /** Returns everything that this agent would save. Thread-safe. */
+    public PersistedState state() {
+        return state;
     }
 
     /** Returns the known marks of the members. Thread-safe. */
@@ -738,14 +746,17 @@ public final class RollbackDetector implements AutoCloseable {
     /**
      * Moves the marks and findings aside, and evaluates nothing until the agent has switched clusters. A fork has the same
      * cluster ID, so the other branch's marks would be reported to all of its agents as lost writes. Thread-safe.
+     *
+     * @param replacement the earlier {@link #state} to go on with, or null to start without marks
      */
-    public void resetDuring(Runnable clusterSwitch) {
+    public void replaceDuring(@Nullable PersistedState replacement, Runnable clusterSwitch) {
         mutex.run(() -> {
             switching = true;
             switchTo("");
-            marks = Marks.NONE;
-            state = snapshot();
-            savedState = state;
+            savedState = snapshot();
+            Optional.ofNullable(replacement).ifPresent(this::restore);
+            marks = withLocalMark(Map.of());
+            save();
         });
         try {
             clusterSwitch.run();

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.etcd.MemberId;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -12,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param target the cluster to join
  * @param origin the agent's previous cluster, or null if there was none
+ * @param originMarks the high-water marks of that cluster, which an undo restores. Null in older checkpoints
  * @param replaced the member that this host replaces, if any
  * @param startOnUndo whether an undo starts etcd, because it was running as a cluster of its own
  * @param unblockOnUndo whether an undo removes the start inhibitor, because etcd had data and was allowed to start
@@ -21,6 +23,7 @@ import org.jspecify.annotations.Nullable;
 public record JoinPlan(
         PersistedMembers target,
         @Nullable PersistedMembers origin,
+        @Nullable PersistedState originMarks,
         @Nullable ReplacedMember replaced,
         boolean startOnUndo,
         boolean unblockOnUndo) {

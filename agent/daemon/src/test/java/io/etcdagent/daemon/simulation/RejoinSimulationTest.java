@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.protocol.GateId;
@@ -16,6 +17,7 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -133,6 +135,22 @@ class RejoinSimulationTest {
             assertTrue(cluster.host.unit().isStopped());
             assertFalse(cluster.host.unit().isStartBlocked());
             cluster.run(cluster.host, cluster.join, OperationState.SUCCEEDED);
+        });
+    }
+
+    @Test
+    void join_undone_restoresHighWaterMarks() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.rebuild(3);
+            PersistedState before = cluster.host.storedMarks().orElseThrow();
+            cluster.fixture.submit(cluster.host, withConsent(cluster.join));
+            assertTrue(cluster.fixture.awaitPhase(cluster.host, Phase.RECORD));
+            cluster.host.crash(Duration.ofSeconds(1));
+            cluster.awaitResult(cluster.host, OperationState.FAILED);
+            assertEquals(
+                    Optional.of(before.clusterMark()),
+                    cluster.host.storedMarks().map(PersistedState::clusterMark));
         });
     }
 

@@ -180,6 +180,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                     origin.members()
                             .map(list -> PersistedMembers.of(list, origin.localId(), now))
                             .orElse(null),
+                    services.rollbacks().state(),
                     evaluation.replaced().orElse(null),
                     /* startOnUndo= */ canStart && independent && !host.isEtcdDown(),
                     /* unblockOnUndo= */ canStart);
@@ -196,7 +197,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         } catch (IOException | UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
-        procedure.switchTo(plan().target(), plan());
+        procedure.switchTo(plan().target(), null, plan());
         run.setMember(target.clusterId(), host.configuredMember().fallbackId());
     }
 

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -169,18 +170,18 @@ public final class JoinProcedure implements ResumableProcedure {
         Optional<String> currentId =
                 observer.observeCluster().members().map(list -> list.clusterId().hex());
         if (!currentId.equals(Optional.of(plan.target().clusterId()))) {
-            switchTo(plan.target(), plan);
+            switchTo(plan.target(), null, plan);
         }
     }
 
-    /** Switches to the plan's target or origin. The high-water marks are kept only if both are the same cluster. */
-    void switchTo(@Nullable PersistedMembers members, JoinPlan plan) {
+    /** Switches to the plan's target or origin. The high-water marks are replaced unless both are the same cluster. */
+    void switchTo(@Nullable PersistedMembers members, @Nullable PersistedState marks, JoinPlan plan) {
         Runnable clusterSwitch = () -> services.otherClusters().moveTo(Optional.ofNullable(members));
         if (plan.origin() != null
                 && plan.origin().toMemberList().equals(plan.target().toMemberList())) {
             clusterSwitch.run();
         } else {
-            services.rollbacks().resetDuring(clusterSwitch);
+            services.rollbacks().replaceDuring(marks, clusterSwitch);
         }
     }
 
@@ -216,7 +217,8 @@ public final class JoinProcedure implements ResumableProcedure {
 
     /** Switches back to the cluster that the agent monitored before the join, if any. */
     void switchToOrigin(OperationCheckpoint checkpoint) {
-        switchTo(plan(checkpoint).origin(), plan(checkpoint));
+        JoinPlan plan = plan(checkpoint);
+        switchTo(plan.origin(), plan.originMarks(), plan);
     }
 
     /** Marks an undone join as finished, or restores the unfinished operation that preceded it. */
