@@ -60,6 +60,27 @@ scenario_advice_rollback_with_restarts_outside_unit() {
     run_printed_step "$name" && assert hashes_are_equal
 }
 
+# The agent's own mark was rolled back too, so etcd's panic is the only evidence.
+scenario_advice_rollback_survives_edit_of_settings() {
+    local name
+    name=$(first_follower)
+    expected_down=("$name")
+    assert roll_back "$name" && assert on_host "$name" sh -ec 'systemctl stop etcd-agent; rm /var/lib/etcd-agent/high-water.json' &&
+        assert etcdctl_with_long_timeout "$(leader_host)" del "/etcd-agent/high-water/$(member_id "$name")" >/dev/null &&
+        assert on_host "$name" sh -ec "touch $(settings_file); systemctl start etcd-agent" && assert await 60 agent_responds "$name" &&
+        assert prints_no_start "$name" diagnose && assert output_contains 'PROBLEM rolled-back' && run_printed_step "$name" &&
+        assert hashes_are_equal
+}
+
+# The operator finds that host3 differs. Nothing but its database file remembers that once the alarm is disarmed.
+scenario_advice_corrupt_member_is_not_started() {
+    assert make_leader host1 && assert set_alarm ACTIVATE CORRUPT && assert await 60 prints_step hashkv host3 health &&
+        run_printed_step host3 hashkv && assert prints_step differs host3 health && run_printed_step host3 differs &&
+        assert prints_step 'alarm disarm' host1 health && run_printed_step host1 'alarm disarm' || return 1
+    assert prints_no_start host3 diagnose && assert output_contains suspected-corrupt && consent=host3 run_printed_step host3 &&
+        assert output_contains 'Keep the old data' && assert restore_cluster_state
+}
+
 # The maintenance record suggests a start, but the WAL is empty.
 scenario_advice_data_lost_during_maintenance() {
     expected_down=(host3)

@@ -118,6 +118,7 @@ run_and_verify() {
 # Prints the state of the hosts for debugging.
 print_host_state() {
     local name
+    [ -e "$hosts_work/screen.status" ] || [ ! -e "$hosts_work/screen" ] || log "    === still running"$'\n'"$(cat "$hosts_work/screen")"
     for name in $(all_hosts); do
         log "    === $name"
         on_host "$name" systemctl status etcd etcd-agent etcd-agent-rescue.timer --no-pager -n 0 2>&1 | grep -E '●|Active|Status' >&2

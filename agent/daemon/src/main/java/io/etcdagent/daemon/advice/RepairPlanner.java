@@ -125,7 +125,8 @@ public final class RepairPlanner {
     }
 
     private boolean needsExamination() {
-        return !state.examined() && !isServing();
+        // A learner counts as serving without a quorum.
+        return !state.examined() && (!isServing() || target.quorum() != Quorum.SERVING);
     }
 
     /** A member with writes that a serving cluster lacks could win an election, and erase that cluster's later writes. */
@@ -211,7 +212,7 @@ public final class RepairPlanner {
         List<Member> serving = target.servingVoters();
         if (isServing() && state.peerUrlChange().isPresent()) {
             // No host could join this member at its listed address.
-            return otherVoters().isEmpty()
+            return otherVoters().isEmpty() && target.alarms().isEmpty() && !target.isListStale()
                     ? updatePeerUrl()
                     : Plan.of(
                             RepairAction.FIX_MANUALLY,
@@ -234,7 +235,10 @@ public final class RepairPlanner {
         List<NextStep> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
             // A join needs a healthy cluster, which cannot be repaired during a split.
-            boolean ready = target.alarms().isEmpty() && otherHosts.containsAll(hosts(unhealthyOthers()));
+            boolean ready = target.alarms().isEmpty()
+                    && otherHosts.containsAll(hosts(unhealthyOthers()))
+                    && state.disruption().stream()
+                            .allMatch(record -> serving.stream().noneMatch(voter -> isFor(record, voter)));
             NextStep keep = (ready ? Steps.join(serving) : NextStep.run(commands.stop()))
                     .withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
@@ -399,8 +403,7 @@ public final class RepairPlanner {
                 Steps.etcdctl("When the hashes of all running members match", state, "alarm disarm")
                         .optional(),
                 Steps.RECOVER
-                        .withPurpose(
-                                "Do not start the stopped member, whose data looks intact. On its host, accept its loss with")
+                        .withPurpose("Then, on the host of the stopped member")
                         .optional(),
                 Steps.rebuild(
                                 "If there is no majority, stop all members except the one to keep, and run on its host",
@@ -464,15 +467,14 @@ public final class RepairPlanner {
 
     // The disruption record
 
-    private Optional<Disruption> record() {
-        return state.disruption().filter(record -> state.cluster().successor().isEmpty());
-    }
-
     /** Host names need not be unique, so they count only for a record whose member is not listed for another host. */
     private Optional<Disruption> otherRecord() {
-        return record().filter(record -> state.otherMembers().stream().anyMatch(member -> isFor(record, member))
-                || (state.member().filter(member -> isFor(record, member)).isEmpty()
-                        && !record.host().equals(state.host().node().host())));
+        return state.disruption()
+                .filter(record -> state.otherMembers().stream().anyMatch(member -> isFor(record, member))
+                        || (state.member()
+                                        .filter(member -> isFor(record, member))
+                                        .isEmpty()
+                                && !record.host().equals(state.host().node().host())));
     }
 
     private static boolean isFor(Disruption record, Member member) {
@@ -493,13 +495,14 @@ public final class RepairPlanner {
                 .isPresent()) {
             return plan;
         }
-        return plan.or(UnlockRequest.forceStep(record.operation(), record.host()));
+        NextStep unlock = UnlockRequest.forceStep(record.operation(), record.host());
+        return plan.or(state.cluster().successor().isPresent() ? onServingHost(unlock) : unlock);
     }
 
     private boolean isUnderMaintenance() {
         return isServing()
-                ? record().isPresent() || state.intent() != Intent.NONE
-                : record().isPresent() && state.member().isEmpty();
+                ? state.disruption().isPresent() || state.intent() != Intent.NONE
+                : state.disruption().isPresent() && state.member().isEmpty();
     }
 
     private Plan endMaintenance() {
@@ -510,14 +513,16 @@ public final class RepairPlanner {
             case KEEP_STOPPED ->
                 Plan.of(
                         RepairAction.START,
-                        record().filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
+                        state.disruption()
+                                        .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
                                         .isPresent()
                                 ? new NextStep(
                                         "To release the lock without a reboot", "etcd-agentctl reboot-lock release")
                                 : Steps.START.withPurpose("To end the maintenance"));
             case OPERATING, KEEP_RUNNING -> AWAIT;
             case NONE ->
-                AWAIT.or(record().map(record -> UnlockRequest.forceStep(record.operation(), record.host()))
+                AWAIT.or(state.disruption()
+                        .map(record -> UnlockRequest.forceStep(record.operation(), record.host()))
                         .orElseThrow());
         };
     }
@@ -587,18 +592,18 @@ public final class RepairPlanner {
         }
         return state.needsNewData()
                 ? step
-                : step.withPurpose("Only if the member does not recover, replace it")
+                : step.withPurpose("Only if this member cannot be repaired, replace it")
                         .onlyIf(Condition.LOSS_ACCEPTED);
     }
 
     /** A running etcd keeps deleted files open, and serves their data until it stops. */
     private Plan stopServingMember() {
         if (otherVoters().isEmpty()) {
-            return Plan.of(
-                    RepairAction.STOP,
-                    saveDeletedData(
-                                    "If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
-                            .onlyIf(Condition.LOSS_ACCEPTED));
+            NextStep stop = state.data() == Data.ROLLED_BACK
+                    ? new NextStep("To rebuild the cluster from the restored data, stop etcd first", commands.stop())
+                    : saveDeletedData(
+                            "If the files were deleted, the running etcd has the only copy. To save it and stop etcd");
+            return Plan.of(RepairAction.STOP, stop.onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (otherVoters().size() < quorumSize() && target.alarms().isEmpty()) {
             // Unlike a stop, a removal also reduces the size of the quorum.
@@ -634,7 +639,8 @@ public final class RepairPlanner {
                         state.otherMembers().stream(),
                         state
                                 .member()
-                                .filter(local -> isServing() && record().isEmpty() && !needsReplacement())
+                                .filter(local ->
+                                        isServing() && state.disruption().isEmpty() && !needsReplacement())
                                 .stream())
                 .filter(member -> member.learner() || !member.isStarted())
                 .findFirst();
@@ -664,25 +670,24 @@ public final class RepairPlanner {
     /** A removal is offered only after a long absence, or while NOSPACE blocks all writes. */
     private Plan repairOthers() {
         Plan plan = diagnose("To find the cause", unhealthyOthers());
-        Member lost = unhealthyOthers().stream()
+        List<Member> lost = unhealthyOthers().stream()
                 .filter(member ->
                         isAbsent(member) || (hasAlarm("NOSPACE") && target.liveness(member) != Liveness.ALIVE))
-                .findFirst()
-                .orElse(null);
-        if (lost == null) {
-            return plan;
-        }
-        if (target.alarms().isEmpty() && unhealthyOthers().size() == 1 && isServing()) {
+                .toList();
+        if (lost.size() == 1 && target.alarms().isEmpty() && unhealthyOthers().size() == 1 && isServing()) {
             // If the host is up, it may have been reinstalled, so that its own agent does not know this cluster.
-            NextStep replace = Steps.replace(target, lost);
+            Member member = lost.get(0);
+            NextStep replace = Steps.replace(target, member);
             plan = plan.or(
-                    target.liveness(lost) == Liveness.DEAD
+                    target.liveness(member) == Liveness.DEAD
                             ? replace.withPurpose("If that host was reinstalled")
-                                    .on(lost.hostName())
+                                    .on(member.hostName())
                             : replace.on(NextStep.Scope.NEW_HOST));
         }
-        return plan.or(remove("To remove " + lost.label() + " if its host is permanently lost", lost)
-                .onlyIf(Condition.HOST_LOST));
+        return plan.or(lost.stream()
+                .map(member -> remove("To remove " + member.label() + " if its host is permanently lost", member)
+                        .onlyIf(Condition.HOST_LOST))
+                .toList());
     }
 
     private boolean isAbsent(Member member) {

@@ -21,7 +21,7 @@ import java.util.Optional;
  * @param member this host's entry in the member list of {@code target}
  * @param examined whether etcd's data and log were read
  * @param remedy the manual fix for the most severe fault that has one
- * @param disruption the disruption record of {@code cluster}
+ * @param disruption the disruption record of {@code target}
  * @param cause the diagnosis, as a sentence
  * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
  */

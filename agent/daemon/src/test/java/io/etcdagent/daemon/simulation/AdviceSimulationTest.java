@@ -68,7 +68,7 @@ class AdviceSimulationTest {
                     name -> SimulatedHost.createSpare(scheduler, fixture.etcd, NodeSettings.of(name, List.of(name))));
             shell = new Shell(scheduler, fixture.etcd, (host, command) -> outcome -> {});
             host1 = fixture.hosts.get(0);
-            host2 = fixture.hosts.get(1);
+            host2 = fixture.hosts.get(Math.min(1, size - 1));
             host3 = fixture.hosts.get(Math.min(2, size - 1));
         }
 
@@ -422,6 +422,113 @@ class AdviceSimulationTest {
                     "etcd-agentctl accept-rollback",
                     cluster.advice(cluster.host3).get(0));
             cluster.run(cluster.host3, "start", Outcome.REFUSED);
+        });
+    }
+
+    @Test
+    void rollbackWasJustAccepted_otherHostsDoNotAskAgain() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
+            cluster.write(cluster.host3, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents record the position");
+            cluster.host3.unit().stopManually();
+            cluster.host1.restoreDataImage(image1);
+            cluster.host2.restoreDataImage(image2);
+            cluster.fixture.await("the majority is back", cluster.fixture.node(cluster.host1)::hasQuorum);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
+            cluster.run(cluster.host1, "accept-rollback --accept-loss host3", Outcome.SUCCEEDED);
+
+            assertEquals("etcd-agentctl recover", cluster.advice(cluster.host3).get(0));
+            assertEquals(List.of(), cluster.advice(cluster.host2));
+        });
+    }
+
+    @Test
+    void onlyVoterIsRolledBackDuringMaintenanceAndRunsOutOfSpace() {
+        assertRepaired(1, cluster -> {
+            SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
+            cluster.write(cluster.host1, LOST_WRITES);
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+            cluster.run(cluster.host1, "stop --allow-outage", Outcome.SUCCEEDED);
+            cluster.host1.restoreDataImage(image);
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+            cluster.host1.unit().startManually();
+            cluster.fixture.settle();
+            assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
+        });
+    }
+
+    @Test
+    void survivorOfRollbackIsRunningDuringNoSpaceAlarm() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
+            cluster.write(cluster.host3, 10 * LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents record the position");
+            cluster.fixture.etcd.isolate(cluster.host3.name());
+            cluster.host1.restoreDataImage(image1);
+            cluster.host2.restoreDataImage(image2);
+            cluster.fixture.await("the majority is back", cluster.fixture.node(cluster.host1)::hasQuorum);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
+            assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
+            cluster.fixture.etcd.healPartitions();
+        });
+    }
+
+    @Test
+    void onlyDataOfJoinedHostNamesItsCluster_rebuildIsRefused() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            SimulatedHost spare = cluster.joinUntil(Phase.COMPARE);
+            cluster.lose(spare);
+            cluster.fixture.settle();
+            cluster.shell.run(
+                    cluster.host1,
+                    "etcdctl member remove "
+                            + spare.data().orElseThrow().memberId().hex());
+            spare.powerOn();
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(2), "let the agent undo the join");
+
+            Shell.Output output = cluster.shell.run(spare, "etcd-agentctl rebuild --accept-loss " + spare.name());
+            assertEquals(Outcome.REFUSED, output.outcome(), output.summary());
+            assertTrue(output.summary().contains("3 voters are running"), output.summary());
+        });
+    }
+
+    @Test
+    void removedHostIsReinstalledWhileQuorumIsLost() {
+        assertRepaired(3, cluster -> {
+            cluster.run(cluster.host1, "leave", Outcome.SUCCEEDED);
+            cluster.lose(cluster.host2);
+            cluster.host1.wipeDisk();
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(2), "let etcd bootstrap and exit");
+        });
+    }
+
+    @Test
+    void onlyLearnerSurvives() {
+        assertRepaired(1, cluster -> {
+            cluster.joinUntil(Phase.CATCH_UP);
+            cluster.fixture.scheduler.sleep(Duration.ofSeconds(2), "let the learner start");
+            cluster.lose(cluster.host1);
+        });
+    }
+
+    @Test
+    void clusterToJoinHasAnotherMemberWhoseHostIsLost() {
+        assertRepaired(5, cluster -> {
+            List<SimulatedHost> hosts = cluster.fixture.hosts;
+            cluster.lose(hosts.subList(1, 5).toArray(SimulatedHost[]::new));
+            cluster.fixture.settle();
+            cluster.runWithConsent(cluster.host1, "etcd-agentctl rebuild");
+            cluster.discardRebuiltCluster();
+            for (SimulatedHost host : hosts.subList(1, 4)) {
+                cluster.inventory.setLost(host, false);
+                host.powerOn();
+            }
+            cluster.fixture.settle();
         });
     }
 

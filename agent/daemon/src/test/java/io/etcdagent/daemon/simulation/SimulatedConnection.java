@@ -27,6 +27,7 @@ import java.io.IOException;
 import java.net.URI;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -423,7 +424,9 @@ final class SimulatedConnection implements EtcdConnection {
 
     @Override
     public void compact(long revision, Duration timeout) throws EtcdException {
-        run("compact to revision " + revision, Scope.PUBLIC_ON_VOTERS, timeout, server -> server.compact(revision));
+        // A simulated compaction takes no time, and etcd gives up on a lost proposal after 7 s (ReqTimeout).
+        Duration limit = Collections.min(List.of(timeout, Duration.ofSeconds(7)));
+        run("compact to revision " + revision, Scope.PUBLIC_ON_VOTERS, limit, server -> server.compact(revision));
     }
 
     @Override
