@@ -27,7 +27,6 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -52,13 +51,16 @@ public final class RebuildGates {
      * The input of the rebuild gates.
      *
      * @param otherClusters the other clusters that this node's peers serve, by endpoint
-     * @param peers the other members, taken from etcd's settings and data if no member list is available
+     * @param peers the other members in the member list, or else in etcd's settings, and those that only the local data has
+     * @param quorum the quorum of that list or those settings. Members that only the data has may have been removed, so they
+     *     must not raise it
      * @param corruption the corruption found in the source; empty if there is none or it has not been checked yet
      */
     public record RebuildContext(
             HealthObservation observation,
             Map<URI, MemberList> otherClusters,
             List<Peer> peers,
+            int quorum,
             LocalState local,
             DataSource source,
             Lag lag,
@@ -86,26 +88,6 @@ public final class RebuildGates {
             return peers.stream().filter(filter).toList();
         }
 
-        /**
-         * Returns the hosts that have a member in the local data but none in the agent's member list. That list can be 30
-         * seconds older than the data, and either may have been rolled back.
-         */
-        private List<String> findUnlistedHosts() {
-            MemberList list = observation.cluster().members().orElse(null);
-            if (list == null || wal instanceof WalState.NotUsed) {
-                return List.of();
-            }
-            // A restore by etcd 3.4 leaves the previous members in the file, so an ID alone proves nothing.
-            return source.members().stream()
-                    .filter(stored -> list.find(stored.id()).isEmpty()
-                            && list.voters().stream()
-                                    .noneMatch(voter -> voter.hostName().equals(stored.hostName())
-                                            || !Collections.disjoint(voter.peerUrls(), stored.peerUrls())))
-                    .map(Member::hostName)
-                    .distinct()
-                    .toList();
-        }
-
         /** Returns whether the local voter counts as running, but is still starting or was stopped by the rebuild. */
         private boolean isLocalVoterNotReady() {
             return local.aliveVoter()
@@ -113,10 +95,6 @@ public final class RebuildGates {
                             .unit()
                             .filter(unit -> unit.isAwaitingReadiness() || unit.isDown())
                             .isPresent();
-        }
-
-        private int quorum() {
-            return observation.cluster().members().map(MemberList::quorum).orElse((peers.size() + 1) / 2 + 1);
         }
     }
 
@@ -282,7 +260,7 @@ public final class RebuildGates {
      * that it is committed. If there is no such member, the local one must be named, so that no rebuild is unconfirmed.
      */
     public static GateView checkLoss(RebuildContext context, String localName, OperationRequest request) {
-        List<String> members = new ArrayList<>(context.findUnlistedHosts());
+        List<String> members = new ArrayList<>();
         List<String> findings = new ArrayList<>();
         findings.add("Any writes after revision " + context.source().revision() + " will be lost");
         Lag lag = context.lag();
@@ -292,8 +270,6 @@ public final class RebuildGates {
                             ? ""
                             : ": the source is from another cluster or from before a rebuild"));
         }
-        members.forEach(
-                name -> findings.add("The database lists " + name + ", which is not in the last known member list"));
         for (Peer peer : context.peers()) {
             if (context.mayBeNewer(peer) || (peer.voter() && peer.commitIndex().isEmpty())) {
                 members.add(peer.host());

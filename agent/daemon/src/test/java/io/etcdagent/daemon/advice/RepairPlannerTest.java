@@ -377,6 +377,11 @@ final class RepairPlannerTest {
                         host.observation(),
                         Map.of(),
                         peers,
+                        host.observation()
+                                .cluster()
+                                .members()
+                                .map(MemberList::quorum)
+                                .orElse(1),
                         new RebuildGates.LocalState(world.process() == ProcessState.RUNNING, OptionalLong.of(9)),
                         new RebuildGates.DataSource("db", 9, 9, List.of(), Optional.empty()),
                         new RebuildGates.Lag(OptionalLong.of(9), 9),

@@ -10,8 +10,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.Lag;
@@ -69,6 +67,7 @@ class RebuildGatesTest {
                 cluster.observation(),
                 otherClusters,
                 peers,
+                cluster.cluster().members().map(MemberList::quorum).orElse(2),
                 local,
                 source,
                 lag,
@@ -128,31 +127,6 @@ class RebuildGatesTest {
         peers = List.of();
 
         assertLoss("local");
-    }
-
-    @Test
-    void checkLoss_dataHasMemberThatAgentHasNotSeen_requiresIt() {
-        storeMembers(stored("abc", "", "http://new:2380"), stored("abd", "added", "http://added:2380"));
-
-        assertLoss("added", "lost", "new");
-    }
-
-    @Test
-    void checkLoss_restoreHasLeftPreviousMembersInData_ignoresThem() {
-        Member listed = cluster.cluster().members().orElseThrow().members().get(1);
-        storeMembers(
-                stored("abc", "", listed.peerUrls().get(0).toString()),
-                stored("abd", listed.name(), "http://old:2380"));
-
-        assertLoss("lost");
-    }
-
-    private void storeMembers(Member... members) {
-        source = new DataSource("db", 41, 50, List.of(members), Optional.empty());
-    }
-
-    private static Member stored(String id, String name, String peerUrl) {
-        return Member.parse(MemberId.parse(id), name, List.of(peerUrl), List.of(), false);
     }
 
     @Test

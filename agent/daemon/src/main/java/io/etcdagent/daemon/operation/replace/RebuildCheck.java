@@ -36,8 +36,10 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Collects the evidence for the rebuild gates from the members, the high-water marks and the local disk. */
@@ -152,12 +154,14 @@ public final class RebuildCheck {
                 walState = backup.isEmpty() ? new WalState.Unreadable(FileErrors.describe(e)) : walState;
             }
         }
+        Map<URI, String> configuredPeers = restoredData.configuredPeers();
         long localRevision = Math.max(localState.revision(), localData.revision());
         return new RebuildEvidence(
                 new RebuildContext(
                         observation,
                         conflictingClusters,
-                        peers(cluster, localData),
+                        peers(cluster, configuredPeers, localData),
+                        cluster.members().map(MemberList::quorum).orElse((configuredPeers.size() + 1) / 2 + 1),
                         new LocalState(localState.aliveVoter(), toOptionalRevision(localRevision)),
                         source,
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
@@ -194,12 +198,32 @@ public final class RebuildCheck {
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L));
     }
 
-    private List<Peer> peers(ClusterView cluster, DataSource localData) {
-        if (cluster.members().isEmpty()) {
-            return restoredData.findPeers(localData).entrySet().stream()
-                    .map(peer -> probe(peer.getValue(), peer.getKey()))
-                    .toList();
+    /** The agent's member list can be 30 seconds older than the data, and either may have been rolled back. */
+    private List<Peer> peers(ClusterView cluster, Map<URI, String> configuredPeers, DataSource localData) {
+        List<Member> listed = cluster.members().map(MemberList::members).orElse(List.of());
+        Map<URI, String> unlisted = new TreeMap<>(listed.isEmpty() ? configuredPeers : Map.of());
+        for (Member stored : localData.members()) {
+            // A restore by etcd 3.4 leaves the previous members in the file, so an unknown ID alone proves nothing.
+            boolean known = localEtcd
+                            .configuredMember()
+                            .filter(local ->
+                                    local.sharesPeerUrl(stored) || local.name().equals(stored.name()))
+                            .isPresent()
+                    || listed.stream()
+                            .anyMatch(member -> member.id().equals(stored.id())
+                                    || member.hostName().equals(stored.hostName())
+                                    || !Collections.disjoint(member.peerUrls(), stored.peerUrls()));
+            if (!known && !stored.peerUrls().isEmpty()) {
+                unlisted.putIfAbsent(stored.peerUrls().get(0), stored.hostName());
+            }
         }
+        return Stream.concat(
+                        listedPeers(cluster),
+                        unlisted.entrySet().stream().map(peer -> probe(peer.getValue(), peer.getKey())))
+                .toList();
+    }
+
+    private Stream<Peer> listedPeers(ClusterView cluster) {
         MemberId localId = cluster.localId().orElse(null);
         return cluster.observations().stream()
                 .filter(peer -> !peer.member().id().equals(localId))
@@ -211,8 +235,7 @@ public final class RebuildCheck {
                         peer.status()
                                 .map(status -> OptionalLong.of(status.raftIndex()))
                                 .orElse(OptionalLong.empty()),
-                        toOptionalRevision(readRevision(peer))))
-                .toList();
+                        toOptionalRevision(readRevision(peer))));
     }
 
     private Peer probe(String name, URI peerUrl) {

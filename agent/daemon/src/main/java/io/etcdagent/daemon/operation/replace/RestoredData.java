@@ -37,7 +37,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -126,24 +125,13 @@ public final class RestoredData {
                 .orElse(UrlHost.of(peerUrl));
     }
 
-    /**
-     * Returns the names of the other members by peer URL. etcd's settings alone would miss the members that were added
-     * since the bootstrap, and all of them on a host that has joined.
-     */
-    Map<URI, String> findPeers(DataSource localData) {
-        Map<URI, String> peers = new TreeMap<>();
-        member.ifPresent(local -> {
-            local.initialPeerUrls().forEach(url -> peers.put(url, configuredName(url)));
-            localData.members().stream()
-                    .filter(stored ->
-                            !stored.name().equals(local.settings().name().value())
-                                    && !peers.containsValue(stored.hostName()))
-                    .forEach(stored -> stored.peerUrls().stream()
-                            .limit(1)
-                            .forEach(url -> peers.putIfAbsent(url, stored.hostName())));
-            local.peerUrls().forEach(peers::remove);
-        });
-        return peers;
+    /** Returns the names of the other members by peer URL, according to etcd's settings. */
+    Map<URI, String> configuredPeers() {
+        return member.stream()
+                .flatMap(local -> local.initialPeerUrls().stream()
+                        .filter(url -> !local.peerUrls().contains(url)))
+                .distinct()
+                .collect(Collectors.toMap(url -> url, this::configuredName));
     }
 
     WalWrites readWal() throws IOException {
