@@ -180,6 +180,11 @@ public final class ClusterServices {
         sharedState.reconnect();
     }
 
+    /** Like {@link #latestView}, but waits for the first check, before which no data would look foreign. */
+    ClusterView checkedView() {
+        return (health.hasChecked() ? health.latest() : health.refreshOrUnknown()).cluster();
+    }
+
     /** Returns the disruption record of the given cluster, which need not be the agent's current cluster. */
     DisruptionRecord disruptionRecordOf(ClusterView cluster) {
         List<EtcdConnection> connections = cluster.observations().stream()

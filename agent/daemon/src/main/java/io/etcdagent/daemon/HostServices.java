@@ -236,8 +236,9 @@ final class HostServices implements AgentCore.Extension {
                 this::nextSteps,
                 pendingRestart::check,
                 this::listenUrls,
-                endpoints ->
-                        EtcdctlCommand.of(endpoints, configTracker.current().member()),
+                endpoint -> EtcdctlCommand.of(
+                        endpoint.map(List::of).orElseGet(cluster.latestView()::servingEndpoints),
+                        configTracker.current().member()),
                 new MemberData(dataDirectory(), state.directory()),
                 new StagingEtcd(
                         () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),

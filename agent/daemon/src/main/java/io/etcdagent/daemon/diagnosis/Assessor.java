@@ -165,7 +165,8 @@ final class Assessor {
         if (preflight.has(Kind.NO_DATA) || (present.isUnmet() && process() != ProcessState.SERVING)) {
             return Data.ABSENT;
         }
-        if (preflight.has(Kind.WRONG_DATA) && process() != ProcessState.SERVING) {
+        if ((preflight.has(Kind.WRONG_DATA) || preflight.has(Kind.CLUSTER_REPLACED))
+                && process() != ProcessState.SERVING) {
             return evidence.cluster().successor().isEmpty()
                             && DiskEvidence.memberIdMismatch(evidence).isMet()
                     ? Data.OTHER_MEMBER

@@ -109,7 +109,7 @@ final class Diagnosis {
     private static Optional<String> findContradiction(
             Failure failure, List<ConditionResult> preconditions, Evidence evidence) {
         boolean needsErrorExit = failure.severity() == Severity.FATAL
-                && !(failure.id() == DiagnosisId.REMOVED && ExitEvidence.hasExitedByItself(evidence));
+                && !(failure.id() == DiagnosisId.REMOVED && ExitEvidence.mayBeRemoved(evidence));
         return evidence.change()
                 .map(FileChange::describe)
                 .or(() -> preconditions.stream()
@@ -138,7 +138,7 @@ final class Diagnosis {
         for (PreflightFinding finding : preflight.findings()) {
             boolean relevant = switch (finding.kind()) {
                 case NO_DATA, NO_DATABASE -> !dataDiagnosed && !exitQuoted;
-                case WRONG_DATA -> !dataDiagnosed;
+                case WRONG_DATA, CLUSTER_REPLACED -> !dataDiagnosed;
                 case CLUSTER_ROLLED_BACK -> false;
                 // An ignored setting may explain a failure, but is not worth reporting for a healthy member.
                 case IGNORED_SETTINGS -> !healthy;
@@ -160,7 +160,7 @@ final class Diagnosis {
     /** Data that does not belong to the successor is no sign of a wrong disk. */
     private static PreflightFinding explain(PreflightFinding finding, Evidence evidence) {
         return HostPreflight.checkNotRebuilt(evidence.cluster()).stream()
-                .filter(replaced -> replaced.kind() == finding.kind())
+                .filter(replaced -> finding.kind() == PreflightFinding.Kind.WRONG_DATA)
                 .findFirst()
                 .orElse(finding);
     }

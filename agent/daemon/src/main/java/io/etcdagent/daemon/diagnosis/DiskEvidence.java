@@ -180,8 +180,8 @@ record DiskEvidence(
         return ConditionResult.of(
                 evidence.disk().filter(DiskEvidence::corruptAlarm).isPresent()
                         && evidence.quorumWithoutMember().isMet()
-                        && Evidence.alarmActive("CORRUPT").evaluate(evidence).isUnmet(),
-                "Its database file records a CORRUPT alarm, which the other members have since disarmed.");
+                        && !Evidence.alarmActive("CORRUPT").evaluate(evidence).isMet(),
+                "Its database file records a CORRUPT alarm, which the other members do not report.");
     }
 
     static ConditionResult directoryUnreadable(Evidence evidence) {

@@ -50,9 +50,13 @@ final class ExitEvidence {
                 : Optional.empty();
     }
 
-    /** A removed member exits with status 0. After a stop, etcd kills itself with SIGTERM (osutil.HandleInterrupts). */
-    static boolean hasExitedByItself(Evidence evidence) {
-        return evidence.unitStopped().isMet()
+    /**
+     * Returns whether etcd exited with status 0, as a removed member does, on a host that knows no cluster. With a member
+     * list, only a quorum can confirm a removal: a fork that has since been stopped causes the same exit.
+     */
+    static boolean mayBeRemoved(Evidence evidence) {
+        return evidence.cluster().members().isEmpty()
+                && evidence.unitStopped().isMet()
                 && evidence.observation().unit().orElseThrow().exitStatus() == 0;
     }
 

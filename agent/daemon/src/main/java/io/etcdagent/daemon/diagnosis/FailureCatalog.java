@@ -683,6 +683,7 @@ final class FailureCatalog {
                             RECOMMENDED);
         }
         boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
+                || finding.kind() == PreflightFinding.Kind.CLUSTER_REPLACED
                 || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
         Failure.Builder entry = failure(
                         finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED

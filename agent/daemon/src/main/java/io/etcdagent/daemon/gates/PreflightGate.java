@@ -33,8 +33,13 @@ public final class PreflightGate {
      * operations replace the old data and have their own gates for the peer URL.
      */
     public static GateView checkReplacement(PreflightReport report, OperationKind kind, Set<GateId> overrides) {
-        Set<Kind> ignoredKinds =
-                EnumSet.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_DATABASE, Kind.START_BLOCKED, Kind.PEER_URL_MISMATCH);
+        Set<Kind> ignoredKinds = EnumSet.of(
+                Kind.NO_DATA,
+                Kind.WRONG_DATA,
+                Kind.CLUSTER_REPLACED,
+                Kind.NO_DATABASE,
+                Kind.START_BLOCKED,
+                Kind.PEER_URL_MISMATCH);
         if (kind == OperationKind.REBUILD) {
             // A rebuilt cluster has no other members to be compatible with.
             ignoredKinds.add(Kind.VERSION_SKEW);

@@ -23,7 +23,7 @@ public final class LocalEtcd {
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
     private final Supplier<List<URI>> listenUrls;
-    private final Function<List<URI>, String> etcdctl;
+    private final Function<Optional<URI>, String> etcdctl;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Function<HealthObservation, Assessment> assessor;
@@ -36,7 +36,7 @@ public final class LocalEtcd {
             EtcdConnections connections,
             Supplier<URI> endpoint,
             Supplier<List<URI>> listenUrls,
-            Function<List<URI>, String> etcdctl,
+            Function<Optional<URI>, String> etcdctl,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Function<HealthObservation, Assessment> assessor,
@@ -74,9 +74,9 @@ public final class LocalEtcd {
         return listenUrls.get();
     }
 
-    /** Returns the start of an etcdctl command for these endpoints, with this host's TLS files. */
-    public String etcdctl(List<URI> endpoints) {
-        return etcdctl.apply(endpoints);
+    /** Returns the start of an etcdctl command for one endpoint, or else for the voters that served at the last check. */
+    public String etcdctl(Optional<URI> memberEndpoint) {
+        return etcdctl.apply(memberEndpoint);
     }
 
     /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */

@@ -240,6 +240,11 @@ public final class MemberLifecycle {
                     Notice.of(run.request().kind().displayName() + " failed, but " + label + " is healthy again.");
             result = OperationResult.of(OperationState.FAILED, notice.withDetails(priorFailures));
         }
+        return finish(run, result);
+    }
+
+    /** Ends an operation that no longer needs the rescue timer or the disruption record. */
+    public OperationResult finish(OperationRun run, OperationResult result) {
         return run.finish(
                 "removing the rescue timer and the disruption record",
                 () -> {

@@ -70,10 +70,10 @@ public interface OperationStore {
                 || !PhaseRules.isCommittedMembershipChange(operation.kind(), operation.phase())) {
             return report;
         }
-        // The new data has new IDs. A rebuilt cluster has no other members, and its backup may be of any version.
+        // The new data has new IDs. A rebuilt cluster replaces the old one, and its backup may be of any version.
         return report.excluding(
                 operation.kind() == OperationKind.REBUILD
-                        ? Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED, Kind.VERSION_SKEW)
+                        ? Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED, Kind.VERSION_SKEW, Kind.CLUSTER_REPLACED)
                         : Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED));
     }
 }

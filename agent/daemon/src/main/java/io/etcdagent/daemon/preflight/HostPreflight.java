@@ -199,7 +199,7 @@ public final class HostPreflight implements Preflight {
     public static List<PreflightFinding> checkNotRebuilt(ClusterView cluster) {
         return cluster.successor().stream()
                 .map(successor -> new PreflightFinding(
-                        Kind.WRONG_DATA,
+                        Kind.CLUSTER_REPLACED,
                         "This member's cluster has no quorum, and " + successor.describe()
                                 + " has replaced it, so a start could result in two clusters.",
                         "To return to the old cluster, first stop etcd on the hosts of the new one"))

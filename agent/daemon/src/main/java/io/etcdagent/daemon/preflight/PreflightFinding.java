@@ -41,6 +41,7 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         VOLUME_NOT_MOUNTED(Severity.UNSAFE),
         NO_DATA(Severity.UNSAFE),
         WRONG_DATA(Severity.UNSAFE),
+        CLUSTER_REPLACED(Severity.UNSAFE),
         CLUSTER_ROLLED_BACK(Severity.UNSAFE),
         START_BLOCKED(Severity.UNSAFE),
         SETTINGS_REJECTED(Severity.FATAL),

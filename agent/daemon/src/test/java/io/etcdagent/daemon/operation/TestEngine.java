@@ -2,7 +2,6 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.DataInspector;
-import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
@@ -62,7 +61,7 @@ public final class TestEngine {
                 connections,
                 fixture::endpoint,
                 List::of,
-                endpoints -> EtcdctlCommand.of(endpoints, Optional.empty()),
+                endpoint -> "etcdctl",
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 observation -> EvidenceFixture.of(3).assess(),

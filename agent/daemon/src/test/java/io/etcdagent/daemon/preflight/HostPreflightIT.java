@@ -738,14 +738,14 @@ final class HostPreflightIT {
     }
 
     @Test
-    void check_clusterWasRebuilt_isWrongData() throws IOException {
+    void check_clusterWasRebuilt_isReplaced() throws IOException {
         MemberList rebuilt =
                 new MemberList(new ClusterId(1), view.members().orElseThrow().members());
 
         assertFindings(
                 view.withOtherClusters(
                         List.of(new ClusterView.OtherCluster(URI.create("http://127.0.0.1:7"), rebuilt))),
-                WRONG_DATA);
+                PreflightFinding.Kind.CLUSTER_REPLACED);
     }
 
     @Test

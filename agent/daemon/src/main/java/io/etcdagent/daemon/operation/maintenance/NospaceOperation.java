@@ -281,7 +281,7 @@ final class NospaceOperation extends Operation {
                 member,
                 isLocal,
                 isLocal ? storage.localFree().get() : storage.reportedFree().apply(id),
-                localEtcd.etcdctl(member.endpoint().stream().toList()));
+                localEtcd.etcdctl(member.endpoint()));
     }
 
     private static String describeSize(MemberObservation observation) {
@@ -480,9 +480,7 @@ final class NospaceOperation extends Operation {
                     .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
                     .withDetail("Do not delete the agents' own keys.")
                     .withNext("To see what uses the space", "etcd-agentctl prefixes")
-                    .withNext(
-                            "To delete keys",
-                            localEtcd.etcdctl(List.of(localEtcd.endpoint())) + " del --prefix PREFIX");
+                    .withNext("To delete keys", localEtcd.etcdctl(Optional.empty()) + " del --prefix PREFIX");
             throw OperationAbortedException.incomplete(withQuotaSteps(notice, sizeAfter), List.of());
         }
     }

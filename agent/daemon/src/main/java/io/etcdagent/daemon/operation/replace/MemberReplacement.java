@@ -278,10 +278,12 @@ final class MemberReplacement {
         if (!newDataLost) {
             return unfinishedResult(cause);
         }
-        return cleanUp(OperationResult.of(
-                OperationState.FAILED,
-                Notice.of(run.checkpoint().kind().displayName() + " failed after the new member was added.")
-                        .withDetail(cause)));
+        return lifecycle.finish(
+                run,
+                OperationResult.of(
+                        OperationState.FAILED,
+                        Notice.of(run.checkpoint().kind().displayName() + " failed after the new member was added.")
+                                .withDetail(cause)));
     }
 
     /**
@@ -815,7 +817,7 @@ final class MemberReplacement {
     }
 
     private String etcdctl(String arguments) {
-        return localEtcd.etcdctl(observer.observeCluster().servingEndpoints()) + " " + arguments;
+        return localEtcd.etcdctl(Optional.empty()) + " " + arguments;
     }
 
     /**
@@ -863,17 +865,7 @@ final class MemberReplacement {
                     new NextStep("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths))
                             .optional());
         }
-        return cleanUp(result.withNotice(notice));
-    }
-
-    private OperationResult cleanUp(OperationResult result) {
-        return run.finish(
-                "removing the rescue timer and the disruption record",
-                () -> {
-                    localEtcd.unit().rescueTimer().disarm();
-                    run.removeRecord();
-                },
-                result);
+        return lifecycle.finish(run, result.withNotice(notice));
     }
 
     // ---- retries ----
