@@ -587,12 +587,14 @@ public final class RollbackDetector implements AutoCloseable {
             return view;
         }
         MemberList list = view.members().orElseThrow();
-        readAcceptance(view.servingEndpoints().get(0))
-                .filter(stored -> stored.generation() > acceptedGeneration())
-                .ifPresent(this::apply);
-        if (behind && !isLocalFinding(state.lostWrites())) {
+        Optional<Acceptance> stored = readAcceptance(view.servingEndpoints().get(0))
+                .filter(candidate -> candidate.generation() > acceptedGeneration());
+        if (stored.isPresent() || (behind && !isLocalFinding(state.lostWrites()))) {
             mutex.run(() -> {
-                if (list.clusterId().hex().equals(clusterId)) {
+                if (!isOutdated(view)) {
+                    stored.ifPresent(this::applyLocked);
+                }
+                if (!isOutdated(view) && list.clusterId().hex().equals(clusterId)) {
                     checkForLostWrites(
                             new HealthObservation(view, Optional.empty(), Optional.empty(), time.now()), list);
                     save();
@@ -720,11 +722,14 @@ public final class RollbackDetector implements AutoCloseable {
         mutex.run(() -> evaluateLocked(observation, etcd));
     }
 
+    /** Returns whether the view may show data that an acceptance or a switch of clusters has discarded. */
+    private boolean isOutdated(ClusterView view) {
+        return switching || (acceptedAtNanos != null && view.observedAtNanos() - acceptedAtNanos < 0);
+    }
+
     private void evaluateLocked(HealthObservation observation, EtcdFailover etcd) {
         MemberList list = observation.cluster().members().orElse(null);
-        boolean beforeAcceptance =
-                acceptedAtNanos != null && observation.cluster().observedAtNanos() - acceptedAtNanos < 0;
-        if (list == null || beforeAcceptance || switching) {
+        if (list == null || isOutdated(observation.cluster())) {
             return;
         }
         if (!observation.equals(latestObservation)) {
