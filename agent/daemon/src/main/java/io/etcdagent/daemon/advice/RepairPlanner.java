@@ -236,6 +236,7 @@ public final class RepairPlanner {
         if (!serving.isEmpty()) {
             // A join needs a healthy cluster, which cannot be repaired during a split.
             boolean ready = target.alarms().isEmpty()
+                    && unhealthyOthers().size() <= 1
                     && otherHosts.containsAll(hosts(unhealthyOthers()))
                     && state.disruption().stream()
                             .allMatch(record -> serving.stream().noneMatch(voter -> isFor(record, voter)));
@@ -670,6 +671,15 @@ public final class RepairPlanner {
     /** A removal is offered only after a long absence, or while NOSPACE blocks all writes. */
     private Plan repairOthers() {
         Plan plan = diagnose("To find the cause", unhealthyOthers());
+        if (needsJoin() && state.member().isPresent() && !isServing()) {
+            // A join replaces only its own host's member, and needs all others.
+            NextStep step = state.process() == ProcessState.DOWN
+                    ? remove(
+                            "If that host must join too, first remove this host's member",
+                            state.member().get())
+                    : new NextStep("If that host must join too, first stop etcd here", commands.stop());
+            plan = plan.or(step.onlyIf(Condition.LOSS_ACCEPTED));
+        }
         List<Member> lost = unhealthyOthers().stream()
                 .filter(member ->
                         isAbsent(member) || (hasAlarm("NOSPACE") && target.liveness(member) != Liveness.ALIVE))

@@ -533,6 +533,61 @@ class AdviceSimulationTest {
     }
 
     @Test
+    void dataListsHostThatHasLeftSince_rebuildAsksForIt() {
+        assertRepaired(2, cluster -> {
+            SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
+            cluster.run(cluster.host2, "leave", Outcome.SUCCEEDED);
+            cluster.lose(cluster.host2);
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+            cluster.host1.restoreDataImage(image);
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+            cluster.host1.unit().stopManually();
+            cluster.fixture.settle();
+
+            cluster.run(cluster.host1, "rebuild --accept-loss host1", Outcome.REFUSED);
+            cluster.run(cluster.host1, "rebuild --accept-loss host2", Outcome.SUCCEEDED);
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"RESTART", "RECOVER"})
+    void hostReturnsDuringOperationAfterRebuild_agentDoesNotStartIt(OperationKind kind) {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.host3.unit().setEnabled(false);
+            if (kind == OperationKind.RECOVER) {
+                cluster.wipe(cluster.host3);
+            }
+            cluster.fixture.submit(cluster.host3, OperationRequest.of(kind));
+            assertTrue(cluster.fixture.awaitPhase(cluster.host3, Phase.VERIFY));
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.fixture.settle();
+            cluster.runWithConsent(cluster.host1, "etcd-agentctl rebuild");
+            int starts = cluster.fixture.node(cluster.host3).startCount();
+            cluster.host3.powerOn();
+            cluster.fixture.settle();
+
+            assertEquals(starts, cluster.fixture.node(cluster.host3).startCount());
+        });
+    }
+
+    @Test
+    void twoListedHostsMustJoin() {
+        assertRepaired(5, cluster -> {
+            List<SimulatedHost> majority = cluster.fixture.hosts.subList(2, 5);
+            cluster.lose(majority.toArray(SimulatedHost[]::new));
+            cluster.repair();
+            Stream.of(cluster.host1, cluster.host2).forEach(host -> host.unit().stopManually());
+            for (SimulatedHost host : majority) {
+                cluster.inventory.setLost(host, false);
+                host.powerOn();
+            }
+            cluster.fixture.settle();
+        });
+    }
+
+    @Test
     void stoppedSurvivorOfUnreportedRollbackIsAhead_isNotStarted() {
         assertRepaired(3, cluster -> {
             cluster.rollBackMajority();
