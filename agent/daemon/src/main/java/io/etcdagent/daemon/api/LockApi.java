@@ -164,9 +164,14 @@ public final class LockApi implements AgentApi.Locks {
                         name,
                         alarm.kind(),
                         "The member's data is inconsistent with the other members, so the cluster rejects writes.",
-                        "Do not disarm the alarm. Replace the corrupt member. To identify it: etcd-agentctl health");
+                        "Do not disarm the alarm yet. For the next step, run: etcd-agentctl health");
             default ->
-                new AlarmView(id, name, alarm.kind(), "Unrecognized alarm type.", "For details: etcdctl alarm list");
+                new AlarmView(
+                        id,
+                        name,
+                        alarm.kind(),
+                        "Unrecognized alarm type.",
+                        "To see whether etcd accepts writes: etcd-agentctl health");
         };
     }
 
