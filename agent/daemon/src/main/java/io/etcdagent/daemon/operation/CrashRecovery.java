@@ -200,6 +200,10 @@ final class CrashRecovery {
             }
         }
         if (node == null) {
+            if (running == null) {
+                // An earlier pass may have acted on the record alone, which is void now that the member is not listed.
+                timer.disarmIfStarted();
+            }
             return running != null && running.needsExplicitStart()
                     ? new PendingWork.Maintenance(describeStop(label(null), running))
                     : new PendingWork.MemberUnknown();

@@ -214,7 +214,8 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
 
     private void checkHost(SimulatedHost host, HostState state) {
         EtcdNode node = node(host);
-        if (node.startCount() != state.lastStartCount) {
+        // The start inhibitor may be removed before etcd has looked for it.
+        if (node.startCount() != state.lastStartCount || node.phase() == EtcdNode.Phase.BOOTING) {
             state.lastStartCount = node.startCount();
             if (node.startCount() != state.agentStartCount && startsNewHistory(host)) {
                 ledger.onHarmfulStart(host);
