@@ -278,6 +278,9 @@ final class HostServices implements AgentCore.Extension {
                 inspector.compare(observation, target),
                 state.operationStore().withoutExpectedFindings(host.preflight().check(target)),
                 view.members().equals(target.members()) ? cachedDisruption() : readDisruption(target),
+                target.servingVoters().stream()
+                        .filter(otherClusters::refusesPeers)
+                        .toList(),
                 target.quorum() == Quorum.SERVING ? Optional.empty() : restoredData.bestSource());
     }
 
@@ -288,7 +291,13 @@ final class HostServices implements AgentCore.Extension {
                 ? PreflightReport.PASSED
                 : preflightMonitor.latestReport();
         Context context = new Context(
-                intent, observation.cluster(), UniqueWrites.NONE, preflight, cachedDisruption(), Optional.empty());
+                intent,
+                observation.cluster(),
+                UniqueWrites.NONE,
+                preflight,
+                cachedDisruption(),
+                List.of(),
+                Optional.empty());
         return RepairPlanner.plan(diagnostics.assessCached(
                         observation, configTracker.current().member(), context))
                 .steps();

@@ -60,14 +60,12 @@ public final class RepairPlanner {
                     planner -> planner.target.quorum() == Quorum.UNKNOWN && planner.hasRemedy(Urgency.MINOR),
                     RepairPlanner::fixHost),
             new Row(planner -> planner.target.quorum() != Quorum.SERVING, RepairPlanner::restoreQuorum),
-            new Row(
-                    planner -> planner.state
-                            .cluster()
-                            .successor()
-                            .filter(other -> !other.joinable())
-                            .isPresent(),
-                    RepairPlanner::repairSuccessor),
             // From here on, the target cluster has a quorum.
+            new Row(RepairPlanner::hasLeftPeerUrl, RepairPlanner::fixMemberList),
+            new Row(
+                    planner -> planner.needsJoin()
+                            && !planner.state.refusingPeers().isEmpty(),
+                    RepairPlanner::repairPeers),
             new Row(planner -> planner.hasAlarm("CORRUPT"), RepairPlanner::resolveCorruption),
             new Row(planner -> planner.hasAlarm("NOSPACE"), RepairPlanner::freeSpace),
             new Row(RepairPlanner::hasLostWrites, RepairPlanner::resolveLostWrites),
@@ -125,8 +123,7 @@ public final class RepairPlanner {
     }
 
     private boolean needsExamination() {
-        // A learner counts as serving without a quorum.
-        return !state.examined() && (!isServing() || target.quorum() != Quorum.SERVING);
+        return !state.examined() && !isServing();
     }
 
     /** A member with writes that a serving cluster lacks could win an election, and erase that cluster's later writes. */
@@ -188,6 +185,22 @@ public final class RepairPlanner {
         return state.peerUrlChange().isPresent() && !isServing() && !state.needsNewData();
     }
 
+    /** True if etcd already runs with its new peer URL, and the gates of the agent's own update would fail. */
+    private boolean hasLeftPeerUrl() {
+        return state.peerUrlChange()
+                        .filter(change -> state.refusingPeers().contains(change.member()))
+                        .isPresent()
+                && (!unhealthyOthers().isEmpty()
+                        || state.disruption().isPresent()
+                        || !target.alarms().isEmpty());
+    }
+
+    private Plan fixMemberList() {
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
+                updateMemberList(state.peerUrlChange().orElseThrow()));
+    }
+
     private Plan updatePeerUrl() {
         String outage = quorumSize() > otherVoters().size() && isServing() ? " --allow-outage" : "";
         return Plan.of(
@@ -214,9 +227,7 @@ public final class RepairPlanner {
             // No host could join this member at its listed address.
             return otherVoters().isEmpty() && target.alarms().isEmpty() && !target.isListStale()
                     ? updatePeerUrl()
-                    : Plan.of(
-                            RepairAction.FIX_MANUALLY,
-                            updateMemberList(state.peerUrlChange().get()));
+                    : fixMemberList();
         }
         // The old cluster still lists the hosts that have moved to a rebuilt one.
         List<String> otherHosts = target.otherClusters().stream()
@@ -235,9 +246,12 @@ public final class RepairPlanner {
         List<NextStep> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
             // A join needs a healthy cluster, which cannot be repaired during a split.
+            List<Member> unhealthy = target.members().orElseThrow().members().stream()
+                    .filter(member -> !target.isHealthy(member))
+                    .toList();
             boolean ready = target.alarms().isEmpty()
-                    && unhealthyOthers().size() <= 1
-                    && otherHosts.containsAll(hosts(unhealthyOthers()))
+                    && unhealthy.size() <= 1
+                    && otherHosts.containsAll(hosts(unhealthy))
                     && state.disruption().stream()
                             .allMatch(record -> serving.stream().noneMatch(voter -> isFor(record, voter)));
             NextStep keep = (ready ? Steps.join(serving) : NextStep.run(commands.stop()))
@@ -260,10 +274,8 @@ public final class RepairPlanner {
                         .optional());
     }
 
-    private Plan repairSuccessor() {
-        return Plan.of(
-                RepairAction.DIAGNOSE,
-                diagnosePeerUrl(state.cluster().successor().orElseThrow()));
+    private Plan repairPeers() {
+        return diagnose("A join needs peer URLs that accept connections. To find the cause", state.refusingPeers());
     }
 
     private static NextStep diagnosePeerUrl(OtherCluster other) {

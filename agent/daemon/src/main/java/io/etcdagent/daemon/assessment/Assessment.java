@@ -22,6 +22,7 @@ import java.util.Optional;
  * @param examined whether etcd's data and log were read
  * @param remedy the manual fix for the most severe fault that has one
  * @param disruption the disruption record of {@code target}
+ * @param refusingPeers the serving voters of {@code target} whose peer URLs refuse new connections; empty unless examined
  * @param cause the diagnosis, as a sentence
  * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
  */
@@ -38,6 +39,7 @@ public record Assessment(
         boolean examined,
         Optional<Remedy> remedy,
         Optional<Disruption> disruption,
+        List<Member> refusingPeers,
         String cause,
         Optional<String> logLine) {
 

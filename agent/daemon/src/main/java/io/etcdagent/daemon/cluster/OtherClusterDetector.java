@@ -48,6 +48,7 @@ public final class OtherClusterDetector implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(OtherClusterDetector.class);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
     private static final Duration SCAN_INTERVAL = Duration.ofSeconds(5);
 
     /** How long to skip an address that turned out to be an alias of a member of this cluster. */
@@ -228,11 +229,8 @@ public final class OtherClusterDetector implements AutoCloseable {
                         : peers.contains(url) || isEndpoint(view, url) || hasKnownMember;
                 if (isOther) {
                     // Several voters could not have a quorum unless one of them accepted peers.
-                    boolean joinable = list.voters().size() > 1
-                            || list.voters().stream()
-                                    .flatMap(voter -> voter.peerUrls().stream())
-                                    .anyMatch(peerUrl ->
-                                            connections.probePort(peerUrl, CALL_TIMEOUT) != PortState.REFUSED);
+                    boolean joinable =
+                            list.voters().size() > 1 || !list.voters().stream().allMatch(this::refusesPeers);
                     others.add(new OtherCluster(url, list, hasKnownMember, joinable));
                 }
             } catch (EtcdException e) {
@@ -240,6 +238,12 @@ public final class OtherClusterDetector implements AutoCloseable {
             }
         }
         return List.copyOf(others);
+    }
+
+    /** Returns whether a joining member could not connect to this one, whose established connections may still work. */
+    public boolean refusesPeers(Member member) {
+        return member.peerUrls().stream()
+                .allMatch(url -> connections.probePort(url, PORT_TIMEOUT) == PortState.REFUSED);
     }
 
     private static boolean isEndpoint(ClusterView view, URI url) {
@@ -259,7 +263,7 @@ public final class OtherClusterDetector implements AutoCloseable {
      */
     private boolean isFork(ClusterView view, URI url, MemberList list) throws EtcdException {
         MemberList currentList = view.members().orElseThrow();
-        if (list.equals(currentList)) {
+        if (list.equals(currentList) || followsServingVoter(view, url)) {
             return false;
         }
         if (view.servingVoters().isEmpty()) {
@@ -273,6 +277,15 @@ public final class OtherClusterDetector implements AutoCloseable {
             }
         }
         return false;
+    }
+
+    /** A follower whose log has diverged answers reads and may list other members, but accepts no writes of its own. */
+    private static boolean followsServingVoter(ClusterView view, URI url) {
+        return view.observations().stream()
+                .filter(observation -> url.equals(observation.endpoint().orElse(null)) && !observation.isHealthy())
+                .flatMap(observation -> observation.status().stream())
+                .anyMatch(status ->
+                        view.find(status.leader()).filter(view::isServing).isPresent());
     }
 
     /** Returns the IDs and URLs of the given clusters. */

@@ -62,6 +62,7 @@ final class Assessor {
                 examined,
                 assessor.remedy(),
                 context.disruption(),
+                context.refusingPeers(),
                 matches.isEmpty()
                         ? evidence.notServing().message()
                         : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): "
@@ -201,7 +202,9 @@ final class Assessor {
 
     private ProcessState process() {
         ClusterView cluster = evidence.cluster();
+        // A learner answers without a quorum.
         if (cluster.clusterMismatch().isEmpty()
+                && cluster.quorum() == Quorum.SERVING
                 && evidence.localMember().filter(cluster::isServing).isPresent()) {
             return ProcessState.SERVING;
         }

@@ -5,7 +5,9 @@ import io.etcdagent.daemon.assessment.RebuildSource;
 import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -19,4 +21,5 @@ public record Context(
         UniqueWrites uniqueWrites,
         PreflightReport preflight,
         Optional<Disruption> disruption,
+        List<Member> refusingPeers,
         Optional<RebuildSource> rebuildSource) {}

@@ -248,6 +248,7 @@ final class RepairPlannerTest {
                         true,
                         Optional.empty(),
                         record,
+                        List.of(),
                         "",
                         Optional.empty());
                 Plan plan = RepairPlanner.plan(state);

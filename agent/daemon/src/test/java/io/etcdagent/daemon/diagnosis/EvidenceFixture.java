@@ -240,7 +240,14 @@ public final class EvidenceFixture {
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
                 Optional.empty(),
                 lastOperation,
-                new Context(intent, cluster.cluster(), uniqueWrites, preflight, Optional.empty(), Optional.empty()),
+                new Context(
+                        intent,
+                        cluster.cluster(),
+                        uniqueWrites,
+                        preflight,
+                        Optional.empty(),
+                        List.of(),
+                        Optional.empty()),
                 new Marks(marks, Map.of()),
                 List.of());
     }

@@ -202,6 +202,7 @@ final class FaultyCluster implements AutoCloseable {
                                 UniqueWrites.NONE,
                                 PreflightReport.PASSED,
                                 Optional.empty(),
+                                List.of(),
                                 Optional.empty()));
     }
 
