@@ -49,18 +49,19 @@ final class Assessor {
         Assessor assessor = new Assessor(evidence, matches);
         Context context = evidence.context();
         Data data = assessor.data();
+        Membership membership = assessor.membership(data);
         return new Assessment(
                 new Host(evidence.node(), evidence.localConfig(), context.rebuildSource()),
                 evidence.cluster(),
                 context.target(),
                 assessor.member(),
-                assessor.membership(data),
+                membership,
                 data,
                 context.uniqueWrites(),
                 assessor.process(),
                 context.intent(),
                 examined,
-                assessor.remedy(),
+                assessor.remedy(membership),
                 context.disruption(),
                 context.refusingPeers(),
                 matches.isEmpty()
@@ -219,15 +220,17 @@ final class Assessor {
     }
 
     /** A fault that is not the cause counts only if it would also fail the next start, with whatever data. */
-    private Optional<Remedy> remedy() {
+    private Optional<Remedy> remedy(Membership membership) {
         boolean settingsPending = context.preflight()
                 .peerSettings()
                 .filter(PreflightReport.PeerSettings::pending)
                 .isPresent();
-        if (settingsPending && evidence.cluster().successor().isPresent()) {
-            // The agent uses the settings of a running etcd, and a join refuses outdated ones.
+        if (settingsPending
+                && (evidence.cluster().successor().isPresent()
+                        || (membership == Membership.REMOVED && process() != ProcessState.SERVING))) {
+            // The agent uses the settings of a running etcd, and a replacement refuses outdated ones.
             NextStep stop = new NextStep(
-                    "To let a join use etcd's new peer URL",
+                    "To let a new member use etcd's new peer URL",
                     evidence.node().manualCommands().stop());
             return Optional.of(new Remedy(List.of(stop), Urgency.BLOCKING));
         }

@@ -414,6 +414,10 @@ final class SimulatedHost {
     void wipeData() {
         scheduler.record("the data directory of " + name + " is deleted");
         data().map(EtcdData::memberId).ifPresent(rolledBackMembers::add);
+        // That includes the data of a member that has left, whose ID a bootstrap derives again.
+        allCopies().stream()
+                .filter(copy -> copy.path().startsWith(SimulatedDisk.DATA_DIRECTORY + "/member.removed"))
+                .forEach(copy -> rolledBackMembers.add(copy.data().memberId()));
         disk.delete(SimulatedDisk.DATA_VOLUME, "default");
     }
 
