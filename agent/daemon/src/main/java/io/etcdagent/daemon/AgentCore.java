@@ -1,7 +1,6 @@
 package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.daemon.assessment.Assessment.Intent;
 import io.etcdagent.daemon.assessment.DataInspector;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
@@ -45,7 +44,6 @@ import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.rollout.UpgradeSteps;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -66,12 +64,11 @@ public final class AgentCore implements AutoCloseable {
      * Gives recovery, rebuild, maintenance and upgrades access to the local member's data.
      *
      * @param assessor assesses this host from an observation
-     * @param planner returns the plan for the last health check, without blocking
      * @param pendingRestart checks whether etcd has to restart to pick up a change
      */
     public record DataAccess(
             Function<HealthObservation, Assessment> assessor,
-            Function<Intent, List<NextStep>> planner,
+            LocalEtcd.Planner planner,
             Supplier<PendingRestart> pendingRestart,
             Supplier<List<URI>> listenUrls,
             Function<Optional<URI>, String> etcdctl,

@@ -284,7 +284,7 @@ final class HostServices implements AgentCore.Extension {
                 target.quorum() == Quorum.SERVING ? Optional.empty() : restoredData.bestSource());
     }
 
-    private List<NextStep> nextSteps(Intent intent) {
+    private List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation) {
         HealthObservation observation = cluster.health().latest();
         // That preflight has not judged this host against a successor.
         PreflightReport preflight = observation.cluster().successor().isPresent()
@@ -295,7 +295,7 @@ final class HostServices implements AgentCore.Extension {
                 observation.cluster(),
                 UniqueWrites.NONE,
                 preflight,
-                cachedDisruption(),
+                cachedDisruption().filter(record -> !endedOperation.equals(Optional.of(record.operation()))),
                 List.of(),
                 Optional.empty());
         return RepairPlanner.plan(diagnostics.assessCached(

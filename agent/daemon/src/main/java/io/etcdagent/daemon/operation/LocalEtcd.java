@@ -19,6 +19,18 @@ import java.util.function.Supplier;
 /** The etcd member on this host: its unit, client endpoint, configuration and identity. */
 public final class LocalEtcd {
 
+    /** Returns the steps of the plan for the last health check, without blocking. */
+    @FunctionalInterface
+    public interface Planner {
+
+        /**
+         * Plans with the cached disruption record.
+         *
+         * @param endedOperation an operation that has just removed its record, which the cache may still show
+         */
+        List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation);
+    }
+
     private final EtcdUnit unit;
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
@@ -27,7 +39,7 @@ public final class LocalEtcd {
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Function<HealthObservation, Assessment> assessor;
-    private final Function<Intent, List<NextStep>> planner;
+    private final Planner planner;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
 
@@ -40,7 +52,7 @@ public final class LocalEtcd {
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Function<HealthObservation, Assessment> assessor,
-            Function<Intent, List<NextStep>> planner,
+            Planner planner,
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node) {
         this.unit = unit;
@@ -94,8 +106,8 @@ public final class LocalEtcd {
         return assessor.apply(observation);
     }
 
-    List<NextStep> nextSteps(Intent intent) {
-        return planner.apply(intent);
+    List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation) {
+        return planner.nextSteps(intent, endedOperation);
     }
 
     /** Returns the member as described by etcd's configuration, or empty if the configuration is unavailable. */

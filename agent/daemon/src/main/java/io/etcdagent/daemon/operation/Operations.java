@@ -434,14 +434,18 @@ public final class Operations implements AutoCloseable {
 
     /** Returns the steps of the plan for the last health check. Does not block. */
     public List<NextStep> nextSteps() {
-        return localEtcd.nextSteps(intent());
+        return localEtcd.nextSteps(intent(), Optional.empty());
     }
 
     /** Gives the plan to each failed gate that has no step of its own, so that a refusal agrees with the health report. */
     public List<GateView> withPlan(List<GateView> gates) {
+        return withPlan(gates, Optional.empty());
+    }
+
+    private List<GateView> withPlan(List<GateView> gates, Optional<String> endedOperation) {
         List<NextStep> steps = Gate.failed(gates).isEmpty()
                 ? List.of()
-                : localEtcd.nextSteps(pendingWork().intent());
+                : localEtcd.nextSteps(pendingWork().intent(), endedOperation);
         return gates.stream()
                 .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null
                         ? gate
@@ -449,14 +453,15 @@ public final class Operations implements AutoCloseable {
                 .toList();
     }
 
-    private OperationResult withPlan(OperationResult result) {
+    private OperationResult withPlan(OperationResult result, String id) {
+        Optional<String> endedOperation = Optional.of(id).filter(ignored -> !result.unfinished());
         if (!Gate.failed(result.gates()).isEmpty()) {
-            return result.withGates(withPlan(result.gates()));
+            return result.withGates(withPlan(result.gates(), endedOperation));
         }
         boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
         return failed && result.notice().next().isEmpty()
                 ? result.withNotice(result.notice()
-                        .withNext(localEtcd.nextSteps(pendingWork().intent())))
+                        .withNext(localEtcd.nextSteps(pendingWork().intent(), endedOperation)))
                 : result;
     }
 
@@ -620,7 +625,7 @@ public final class Operations implements AutoCloseable {
             } else if (result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) {
                 processPendingWork();
             }
-            tracked.events().complete(withPlan(result));
+            tracked.events().complete(withPlan(result, tracked.view().id()));
         } finally {
             synchronized (this) {
                 // The next operation may already have been accepted.

@@ -65,7 +65,7 @@ public final class TestEngine {
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 observation -> EvidenceFixture.of(3).assess(),
-                intent -> List.of(),
+                (intent, endedOperation) -> List.of(),
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE));
         this.coordination = new Coordination(
