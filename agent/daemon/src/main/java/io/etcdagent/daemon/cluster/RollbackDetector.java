@@ -862,7 +862,9 @@ public final class RollbackDetector implements AutoCloseable {
             return currentStartup
                     .raftStart()
                     .map(RaftStart::memberId)
-                    .filter(id -> view.status(id).isEmpty() || view.localId().equals(Optional.of(id)));
+                    .filter(id -> view.status(id).isEmpty()
+                            || view.localId().equals(Optional.of(id))
+                            || view.localMember().filter(isUnexpectedMember).isPresent());
         }
         return observation
                 .cluster()
