@@ -56,6 +56,9 @@ public final class ClusterServices {
     private final SharedState sharedState;
     private final AgentRegistry registry;
 
+    /** Confined to the thread of the shared state. */
+    private boolean membershipChanging;
+
     /**
      * Creates the services without contacting etcd.
      *
@@ -107,12 +110,14 @@ public final class ClusterServices {
     }
 
     /**
-     * Refreshes the member list in every phase of a membership change. If the local member is being replaced, the
+     * Refreshes the member list in every phase of a membership change, and after it. If the local member is being replaced, the
      * agent must learn of the new member before the local member is removed, or it could not find the cluster again.
      */
     private void trackMembershipChange() {
-        if (sharedState.disruption().state() instanceof CachedDisruption.State.Present present
-                && present.stored().disruption().kind().changesMembership()) {
+        boolean wasChanging = membershipChanging;
+        membershipChanging = sharedState.disruption().state() instanceof CachedDisruption.State.Present present
+                && present.stored().disruption().kind().changesMembership();
+        if (membershipChanging || wasChanging) {
             health.requestFullCheck();
         }
     }
