@@ -93,7 +93,7 @@ class ChildProcessPlatform extends Platform {
     EtcdUnit createUnit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
         config.member().ifPresent(ChildProcessPlatform::killStagingEtcd);
         return new ChildProcessUnit(
-                binary, EnvironmentFile.read(environmentFile), state.path(), directory.resolve("etcd.log"));
+                binary, () -> EnvironmentFile.read(environmentFile), state.path(), directory.resolve("etcd.log"));
     }
 
     /** Kills a staging etcd that outlived the previous agent process, as systemd would have. */

@@ -32,7 +32,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     private static final String START_MARKER = "etcd-agent: starting etcd";
 
     private final Path binary;
-    private final Map<String, String> environment;
+    private final Environment environment;
     private final Path stateDirectory;
     private final Path logFile;
     private final DetachedProcesses processes;
@@ -52,8 +52,22 @@ public final class ChildProcessUnit implements EtcdUnit {
      */
     public ChildProcessUnit(Path binary, Map<String, String> environment, Path stateDirectory, Path logFile)
             throws UnitException {
+        this(binary, constant(Map.copyOf(environment)), stateDirectory, logFile);
+    }
+
+    private static Environment constant(Map<String, String> variables) {
+        return () -> variables;
+    }
+
+    /** Supplies etcd's variables for each start, as systemd reads its environment files again. */
+    public interface Environment {
+        Map<String, String> read() throws IOException;
+    }
+
+    public ChildProcessUnit(Path binary, Environment environment, Path stateDirectory, Path logFile)
+            throws UnitException {
         this.binary = binary.toAbsolutePath();
-        this.environment = Map.copyOf(environment);
+        this.environment = environment;
         this.logFile = logFile.toAbsolutePath();
         try {
             this.stateDirectory = Files.createDirectories(stateDirectory).toRealPath();
@@ -168,7 +182,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         }
 
         writeStartMarker();
-        return processes.start(binary, stateDirectory, environment, logFile);
+        return processes.start(binary, stateDirectory, environment.read(), logFile);
     }
 
     /** Writes the start marker on a new line, because a killed etcd may have left an incomplete line. */
