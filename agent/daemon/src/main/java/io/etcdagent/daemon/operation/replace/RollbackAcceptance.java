@@ -125,8 +125,9 @@ public record RollbackAcceptance(
                 otherClusters.switchTo(etcd.members(TIMEOUT));
             }
             detector.apply(acceptance);
-            List<String> removed =
-                    absentVoters(restored).stream().map(Member::hostName).toList();
+            List<String> removed = namedAbsentVoters(cluster, restored).stream()
+                    .map(Member::hostName)
+                    .toList();
             return AcceptedRollback.of(acceptance.clusterId(), revision, removed, abortedRolloutId.orElse(null));
         } catch (EtcdException e) {
             throw notReady(e.getMessage());
@@ -163,7 +164,7 @@ public record RollbackAcceptance(
             boolean compared,
             String localName,
             @Nullable List<String> acceptLoss) {
-        List<Member> members = new ArrayList<>(absentVoters(restored));
+        List<Member> members = new ArrayList<>(namedAbsentVoters(cluster, restored));
         String evidence = "Any writes that the restored data lacks will be lost.";
         if (!members.isEmpty()) {
             evidence += " These voters are not serving and may have the only copy. They will be removed from the"
@@ -182,6 +183,17 @@ public record RollbackAcceptance(
         }
         List<String> names = members.stream().map(Member::hostName).toList();
         return LossGate.check(names.isEmpty() ? List.of(localName) : names, evidence, acceptLoss);
+    }
+
+    /** A restored cluster has no name for a voter that has never started in it, but the previous one knows its host. */
+    private static List<Member> namedAbsentVoters(ClusterView previous, ClusterView restored) {
+        return absentVoters(restored).stream()
+                .map(voter -> previous.members().stream()
+                        .flatMap(list -> list.members().stream())
+                        .filter(known -> !voter.isStarted() && known.peerUrls().equals(voter.peerUrls()))
+                        .findFirst()
+                        .orElse(voter))
+                .toList();
     }
 
     private static List<Member> absentVoters(ClusterView restored) {
