@@ -170,6 +170,17 @@ scenario_advice_return_from_finished_upgrade() {
         assert restore_cluster_state && assert all_members_run "$(release 3.4)"
 }
 
+# Two reinstalled hosts bootstrap the original cluster again, which is empty. Only host1 has the rebuilt one's data.
+scenario_advice_reinstalled_majority_does_not_replace_data() {
+    local name
+    assert write_keys host1 /advice/kept 3 && assert destroy_disks host2 host3 && assert rebuild && assert restore_cluster_state &&
+        assert destroy_disks host2 host3 && assert on_host host1 systemctl stop etcd || return 1
+    for name in host2 host3; do assert on_host "$name" systemctl start --no-block etcd || return 1; done
+    assert await 60 prints_step "To keep this member's writes" host1 diagnose && assert output_contains 'This host has writes' || return 1
+    for name in host2 host3; do assert kill_etcd "$name" || return 1; done
+    assert rebuild && assert restore_cluster_state && assert has_keys host3 /advice/kept/ 3
+}
+
 # etcd first ran with its defaults, so each host is a cluster of one, with the same IDs and a loopback peer URL.
 scenario_advice_first_boot_with_defaults() {
     local name

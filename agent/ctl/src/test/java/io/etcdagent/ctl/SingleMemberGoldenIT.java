@@ -141,6 +141,10 @@ final class SingleMemberGoldenIT {
                     node, "join http://" + cluster.node(1).agent().endpoint().getHost() + ":2479 --yes");
             cluster.run(node, join + " --replace etcd-9 --yes");
             node.etcdctl().run("put", "/app/config", "v1");
+            // The message depends on which of the clusters has the higher revision.
+            while (cluster.node(1).etcdctl().revision() < node.etcdctl().revision() + 5) {
+                cluster.node(1).etcdctl().run("put", "/app/config", "v2");
+            }
             Path databaseFile = node.agent().dataDirectory().resolve("member/snap/db");
             Await.until(
                     "the key is in the database file",

@@ -305,12 +305,14 @@ public final class RepairPlanner {
     // No quorum
 
     private Plan findCluster() {
-        return Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional())
-                .or(
-                        state.host().rebuildSource().isPresent()
-                                ? rebuild("If no member is left")
-                                : List.of(startUnit("Only if you intend to create a new cluster")
-                                        .optional()));
+        Plan plan = Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional());
+        if (state.host().rebuildSource().isPresent()) {
+            return plan.or(rebuild("If no member is left"));
+        }
+        return state.data() == Data.SUSPECT
+                ? plan
+                : plan.or(
+                        startUnit("Only if you intend to create a new cluster").optional());
     }
 
     private Plan restoreQuorum() {
@@ -590,7 +592,10 @@ public final class RepairPlanner {
         Plan plan = needsJoin()
                 ? Plan.of(RepairAction.JOIN, withConsent(join))
                 : Plan.of(RepairAction.RECOVER, withConsent(Steps.RECOVER));
-        if (state.uniqueWrites().level() == Level.CERTAIN) {
+        // Reinstalled hosts bootstrap an empty cluster, which looks like a successor.
+        if (state.uniqueWrites().level() == Level.CERTAIN
+                || (state.uniqueWrites().level() == Level.POSSIBLE
+                        && state.cluster().successor().isPresent())) {
             return plan.or(keepLocalWrites());
         }
         return state.membership() == Membership.REMOVED && !needsJoin()
@@ -600,7 +605,8 @@ public final class RepairPlanner {
 
     private NextStep withConsent(NextStep step) {
         if (state.uniqueWrites().level() != Level.NONE) {
-            return step.withPurpose("This host may have writes that the cluster lacks. " + step.purpose())
+            String verb = state.uniqueWrites().level() == Level.CERTAIN ? "has" : "may have";
+            return step.withPurpose("This host " + verb + " writes that the cluster lacks. " + step.purpose())
                     .onlyIf(Condition.LOSS_ACCEPTED);
         }
         return state.needsNewData()

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -62,8 +63,26 @@ public record DataInspector(
                 ? 0
                 : highWaterMark.apply(list.clusterId()).index();
         DataContents data = read();
-        Optional<RebuildRecord> rebuild = data.owner().isForeignTo(target) ? readRecord(target) : Optional.empty();
-        return UniqueWrites.of(data, host, new UniqueWrites.Target(target, listsHost, rebuild, reachedIndex));
+        boolean foreign = data.owner().isForeignTo(target);
+        return UniqueWrites.of(
+                data,
+                host,
+                new UniqueWrites.Target(
+                        target,
+                        listsHost,
+                        foreign ? readRecord(target) : Optional.empty(),
+                        reachedIndex,
+                        foreign ? readRevision(target) : OptionalLong.empty()));
+    }
+
+    private OptionalLong readRevision(ClusterView target) {
+        try {
+            return OptionalLong.of(
+                    connections.get(target.servingEndpoints().get(0)).revision(CALL_TIMEOUT));
+        } catch (EtcdException e) {
+            log.warn("Cannot read the revision: {}", e.getMessage());
+            return OptionalLong.empty();
+        }
     }
 
     private Optional<RebuildRecord> readRecord(ClusterView target) {

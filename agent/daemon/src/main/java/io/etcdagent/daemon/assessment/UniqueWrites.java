@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.datadir.wal.WalWrites;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Predicate;
 import java.util.function.ToLongFunction;
 
@@ -29,8 +30,14 @@ public record UniqueWrites(Level level, String evidence) {
      *
      * @param listsHost whether one of its started members has this host's peer URL
      * @param reachedIndex the index that this agent has seen on another branch of that cluster's history, or 0
+     * @param revision its revision; read only if the local data belongs to another cluster
      */
-    record Target(ClusterView view, boolean listsHost, Optional<RebuildRecord> rebuild, long reachedIndex) {
+    record Target(
+            ClusterView view,
+            boolean listsHost,
+            Optional<RebuildRecord> rebuild,
+            long reachedIndex,
+            OptionalLong revision) {
 
         /** A member that does not serve may have diverged, so its position is not the cluster's. */
         private long max(ToLongFunction<MemberStatus> position) {
@@ -79,10 +86,14 @@ public record UniqueWrites(Level level, String evidence) {
     private static UniqueWrites compareWithSource(DataContents data, Target target) {
         String clusterId = data.owner().cluster().orElseThrow().hex();
         RebuildRecord source = target.rebuild().orElse(null);
-        if (source == null || !clusterId.equals(source.sourceClusterId())) {
-            return possible("its data belongs to cluster " + clusterId + ", and is not merged");
-        }
         long revision = data.database().map(Database::revision).orElse(0L);
+        if (source == null || !clusterId.equals(source.sourceClusterId())) {
+            // A restore keeps the revision of its source, and reinstalled hosts start from 1.
+            return revision > target.revision().orElse(revision)
+                    ? certain("its data has revision " + revision + ", and the cluster only revision "
+                            + target.revision().getAsLong())
+                    : possible("its data belongs to cluster " + clusterId + ", and is not merged");
+        }
         if (revision > source.revision()) {
             return certain("its data (revision " + revision + ") is newer than the source of the rebuild (revision "
                     + source.revision() + ")");

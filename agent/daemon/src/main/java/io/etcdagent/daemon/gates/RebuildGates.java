@@ -199,7 +199,7 @@ public final class RebuildGates {
             return fail(
                     "The peers of this node serve another cluster: "
                             + OtherClusterDetector.describe(context.otherClusters()) + ".",
-                    "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.");
+                    "To discard that cluster, first stop etcd on its hosts. If it is unrelated, remove them from ETCD_INITIAL_CLUSTER and restart etcd-agent.");
         }
         if (cluster.quorum() == Quorum.SERVING) {
             return fail(

@@ -19,6 +19,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Optional;
+import java.util.OptionalLong;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -39,6 +40,7 @@ final class UniqueWritesTest {
                     UnitState.ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, "success", 0, 0)));
     private Optional<RebuildRecord> rebuild = Optional.empty();
     private long reachedIndex;
+    private OptionalLong clusterRevision = OptionalLong.empty();
 
     @BeforeEach
     void writeData() throws IOException {
@@ -94,6 +96,19 @@ final class UniqueWritesTest {
         assertLevel(POSSIBLE);
         writeData();
         FileTree.delete(directory.resolve("member/snap"));
+        assertLevel(POSSIBLE);
+    }
+
+    @Test
+    void unrelatedCluster_isCertainOnlyAtLowerRevision() throws IOException {
+        writeWal(OLD_CLUSTER, TERM, 20);
+        saveDatabase(new StoreWriter()
+                .member(ClusterFixture.id(1).hex())
+                .put("/app", "")
+                .write());
+        clusterRevision = OptionalLong.of(1);
+        assertLevel(CERTAIN);
+        clusterRevision = OptionalLong.of(2);
         assertLevel(POSSIBLE);
     }
 
@@ -174,7 +189,7 @@ final class UniqueWritesTest {
         UniqueWrites writes = UniqueWrites.of(
                 read(),
                 cluster.observation(),
-                new UniqueWrites.Target(cluster.cluster(), listed, rebuild, reachedIndex));
+                new UniqueWrites.Target(cluster.cluster(), listed, rebuild, reachedIndex, clusterRevision));
         assertEquals(expected, writes.level(), writes.evidence());
     }
 }
