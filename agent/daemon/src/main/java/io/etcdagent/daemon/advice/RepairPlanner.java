@@ -521,16 +521,18 @@ public final class RepairPlanner {
     }
 
     private Plan endMaintenance() {
-        if (isServing() && state.needsNewData()) {
+        boolean awaitsReboot = state.disruption()
+                .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
+                .isPresent();
+        // The record of a reboot would block the repair of the others, and its release leaves etcd running.
+        if (isServing() && state.needsNewData() && (canReplace() || !awaitsReboot || state.data() != Data.ABSENT)) {
             return canReplace() ? replace() : repairOthers();
         }
         return switch (state.intent()) {
             case KEEP_STOPPED ->
                 Plan.of(
                         RepairAction.START,
-                        state.disruption()
-                                        .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
-                                        .isPresent()
+                        awaitsReboot
                                 ? new NextStep(
                                         "To release the lock without a reboot", "etcd-agentctl reboot-lock release")
                                 : Steps.START.withPurpose("To end the maintenance"));
@@ -618,11 +620,16 @@ public final class RepairPlanner {
     /** A running etcd keeps deleted files open, and serves their data until it stops. */
     private Plan stopServingMember() {
         if (otherVoters().isEmpty()) {
-            NextStep stop = state.data() == Data.ROLLED_BACK
-                    ? new NextStep("To rebuild the cluster from the restored data, stop etcd first", commands.stop())
-                    : saveDeletedData(
-                            "If the files were deleted, the running etcd has the only copy. To save it and stop etcd");
-            return Plan.of(RepairAction.STOP, stop.onlyIf(Condition.LOSS_ACCEPTED));
+            return Plan.of(
+                    RepairAction.STOP,
+                    state.data() == Data.ROLLED_BACK
+                            ? new NextStep(
+                                            "To rebuild the cluster from the restored data, stop etcd first",
+                                            commands.stop())
+                                    .onlyIf(Condition.QUORUM_LOST)
+                            : saveDeletedData(
+                                            "If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
+                                    .onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (otherVoters().size() < quorumSize() && target.alarms().isEmpty()) {
             // Unlike a stop, a removal also reduces the size of the quorum.

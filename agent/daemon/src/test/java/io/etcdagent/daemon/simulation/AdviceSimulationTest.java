@@ -457,6 +457,7 @@ class AdviceSimulationTest {
             cluster.host1.unit().startManually();
             cluster.fixture.settle();
             assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
+            cluster.fixture.settle();
         });
     }
 
