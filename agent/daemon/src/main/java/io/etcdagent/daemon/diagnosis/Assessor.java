@@ -180,10 +180,17 @@ final class Assessor {
         if (DiskEvidence.rolledBack(evidence).isMet()) {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
         }
+        // In a restart loop, the log may be that of an invocation that has not exited yet.
+        boolean mayBeRemoved = evidence.cluster().members().isEmpty()
+                && evidence.observation()
+                        .unit()
+                        .filter(unit -> unit.isInRestartLoop() && unit.result().equals("success"))
+                        .isPresent();
+        Data withoutFinding = mayBeRemoved ? Data.SUSPECT : Data.USABLE;
         return matches.stream()
                 .flatMap(match -> dataShownBy(match).stream())
                 .min(Comparator.comparing(data -> data == Data.SUSPECT))
-                .orElse(present.isMet() ? Data.USABLE : Data.UNKNOWN);
+                .orElse(present.isMet() ? withoutFinding : Data.UNKNOWN);
     }
 
     private static Optional<Data> dataShownBy(Match match) {
