@@ -392,7 +392,7 @@ final class HostPreflightIT {
                 view.withOtherClusters(
                         List.of(new ClusterView.OtherCluster(URI.create("http://127.0.0.1:7"), rebuilt))),
                 NOT_CHECKED,
-                WRONG_DATA);
+                PreflightFinding.Kind.CLUSTER_REPLACED);
     }
 
     @ParameterizedTest
