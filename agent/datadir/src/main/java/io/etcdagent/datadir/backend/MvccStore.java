@@ -36,6 +36,10 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MvccStore {
 
+    // The values of etcdserverpb.AlarmType.
+    private static final long ALARM_NOSPACE = 1;
+    private static final long ALARM_CORRUPT = 2;
+
     /** A read is retried if it overlaps with a commit. etcd commits at most ten times per second. */
     private static final int MAX_ATTEMPTS = 3;
 
@@ -124,7 +128,7 @@ public final class MvccStore {
     public boolean hasCorruptAlarm() throws IOException, CorruptionException {
         List<Long> types = new ArrayList<>();
         walk("alarm", (key, value) -> types.add(new ProtoMessage(key).varint(2)));
-        return types.contains(2L);
+        return types.contains(ALARM_CORRUPT);
     }
 
     /** Returns the cluster version, or empty if it has not been decided yet. */
@@ -576,7 +580,7 @@ public final class MvccStore {
     private static String parseAlarm(ByteString key) throws IOException {
         ProtoMessage alarm = new ProtoMessage(key);
         long type = alarm.varint(2);
-        String name = type == 1 ? "NOSPACE" : type == 2 ? "CORRUPT" : "alarm " + type;
+        String name = type == ALARM_NOSPACE ? "NOSPACE" : type == ALARM_CORRUPT ? "CORRUPT" : "alarm " + type;
         return name + " on member " + Long.toHexString(alarm.varint(1));
     }
 
