@@ -166,6 +166,19 @@ class AdviceSimulationTest {
             fixture.settle();
         }
 
+        /** Returns once the agents have had time to report the loss. */
+        private void rollBackMajorityWhileSurvivorIsStopped() {
+            SimulatedHost.DiskImage image1 = host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = host2.saveDiskImage();
+            write(host3, LOST_WRITES);
+            fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents record the position");
+            host3.unit().stopManually();
+            host1.restoreDataImage(image1);
+            host2.restoreDataImage(image2);
+            fixture.await("the majority is back", fixture.node(host1)::hasQuorum);
+            fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
+        }
+
         /** Stops host1 for maintenance, starts it manually with older data, and returns it. */
         private SimulatedHost rollBackDuringMaintenance() {
             SimulatedHost.DiskImage image = host1.saveDiskImage();
@@ -407,15 +420,7 @@ class AdviceSimulationTest {
     @Test
     void stoppedSurvivorOfReportedRollbackIsOvertaken_isNotStarted() {
         assertRepaired(3, cluster -> {
-            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
-            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
-            cluster.write(cluster.host3, LOST_WRITES);
-            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents record the position");
-            cluster.host3.unit().stopManually();
-            cluster.host1.restoreDataImage(image1);
-            cluster.host2.restoreDataImage(image2);
-            cluster.fixture.await("the majority is back", cluster.fixture.node(cluster.host1)::hasQuorum);
-            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
+            cluster.rollBackMajorityWhileSurvivorIsStopped();
             cluster.write(cluster.host1, 2 * LOST_WRITES);
 
             assertEquals(
@@ -428,15 +433,7 @@ class AdviceSimulationTest {
     @Test
     void rollbackWasJustAccepted_otherHostsDoNotAskAgain() {
         assertRepaired(3, cluster -> {
-            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
-            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
-            cluster.write(cluster.host3, LOST_WRITES);
-            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents record the position");
-            cluster.host3.unit().stopManually();
-            cluster.host1.restoreDataImage(image1);
-            cluster.host2.restoreDataImage(image2);
-            cluster.fixture.await("the majority is back", cluster.fixture.node(cluster.host1)::hasQuorum);
-            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
+            cluster.rollBackMajorityWhileSurvivorIsStopped();
             cluster.run(cluster.host1, "accept-rollback --accept-loss host3", Outcome.SUCCEEDED);
 
             assertEquals("etcd-agentctl recover", cluster.advice(cluster.host3).get(0));
