@@ -116,7 +116,7 @@ final class HostServices implements AgentCore.Extension {
                 CoreConfig.bootstrapPeers(config).clientUrls(),
                 cluster::latestView,
                 cluster::switchTo,
-                cluster.probe()::preview,
+                this::preview,
                 time);
         inspector = new DataInspector(
                 () -> configTracker.current().member(), host.connections(), config.keys(), rollbacks::highWaterMark);
@@ -208,6 +208,16 @@ final class HostServices implements AgentCore.Extension {
 
     OtherClusterDetector otherClusters() {
         return otherClusters;
+    }
+
+    /** Observes any cluster as this agent would see it after switching to it. */
+    private ClusterView preview(MemberList members) {
+        ClusterView view = cluster.probe().preview(members);
+        ClusterView current = cluster.latestView();
+        return view.toBuilder()
+                .dataLoss(
+                        current.members().equals(view.members()) ? current.dataLoss() : rollbacks.publishedLosses(view))
+                .build();
     }
 
     NodeMonitor nodeMonitor() {

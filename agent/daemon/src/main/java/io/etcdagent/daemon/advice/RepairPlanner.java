@@ -381,7 +381,7 @@ public final class RepairPlanner {
                         latest.isEmpty() || !responds || source.backup().isPresent())
                 .ifPresent(source -> steps.add(Steps.rebuild(
                         (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
-                                + (source.backup().isPresent() ? "a backup" : "this member's data")
+                                + (source.backup().isPresent() ? "a copy" : "this member's data")
                                 + " at revision " + source.revision(),
                         source.backup())));
         if (steps.isEmpty()) {

@@ -653,18 +653,50 @@ public final class RollbackDetector implements AutoCloseable {
     /** Returns the losses detected by any agent. Does not require a quorum. Thread-safe. */
     public DataLoss losses() {
         PersistedState current = state;
+        return describe(current.rollbacks(), Optional.ofNullable(current.lostWrites()), unsupportedKeys);
+    }
+
+    private static DataLoss describe(List<Loss> rollbacks, Optional<Loss> lostWrites, List<String> unsupportedKeys) {
         Map<MemberId, String> members = new HashMap<>();
         Map<MemberId, Claim> claims = new HashMap<>();
-        for (Loss loss : current.rollbacks()) {
+        for (Loss loss : rollbacks) {
             MemberId id = MemberId.parse(loss.memberId());
             members.put(id, loss.describeMemberLoss());
             Optional.ofNullable(loss.claimedIn()).ifPresent(key -> claims.put(id, new Claim(loss.expected(), key)));
         }
         return new DataLoss(
-                Map.copyOf(members),
-                Map.copyOf(claims),
-                Optional.ofNullable(current.lostWrites()).map(Loss::describeClusterLoss),
-                unsupportedKeys);
+                Map.copyOf(members), Map.copyOf(claims), lostWrites.map(Loss::describeClusterLoss), unsupportedKeys);
+    }
+
+    /**
+     * Returns the losses that the agents of another cluster have published, which this agent would report after switching
+     * to it. Returns none if they cannot be read. Thread-safe.
+     */
+    public DataLoss publishedLosses(ClusterView other) {
+        MemberList list = other.members().orElseThrow();
+        List<EtcdConnection> voters =
+                other.servingEndpoints().stream().map(connections::get).toList();
+        List<KeyValue> entries;
+        try {
+            entries = readEntries(list, new EtcdFailover(() -> voters, CALL_TIMEOUT, time::nanos));
+        } catch (EtcdException e) {
+            log.debug("Cannot read the high-water marks of another cluster: {}", e.getMessage());
+            return DataLoss.NONE;
+        }
+        Acceptance accepted = findEntry(entries, acceptanceKey())
+                .flatMap(this::parseAcceptance)
+                .filter(stored -> stored.clusterId().equals(list.clusterId().hex()))
+                .orElse(null);
+        Records records = parseRecords(entries, list, accepted);
+        List<Loss> rolledBack = new ArrayList<>();
+        List<Loss> lost = new ArrayList<>();
+        records.current().forEach((id, record) -> {
+            reportedRollback(id, record)
+                    .filter(loss -> list.find(id).isPresent())
+                    .ifPresent(loss -> rolledBack.add(loss.withClaimedIn(key(id))));
+            unacceptedLostWrites(record, accepted).ifPresent(loss -> lost.add(loss.withClaimedIn(key(id))));
+        });
+        return describe(rolledBack, lost.stream().findFirst(), records.unsupportedKeys());
     }
 
     /** Returns everything that this agent would save. Thread-safe. */
@@ -976,33 +1008,9 @@ public final class RollbackDetector implements AutoCloseable {
             List<KeyValue> entries = readEntries(list, etcd);
             // Apply the acceptance first, because it determines which records are still valid.
             findEntry(entries, acceptanceKey()).flatMap(this::parseAcceptance).ifPresent(this::apply);
-            ValueFormat<PersistedState> format = recordFormat(time.now());
-            unsupportedKeys = entries.stream()
-                    .filter(entry -> FieldRules.isHexId(entry.key().substring(keyPrefix.length()))
-                            && format.isPossiblyNewer(entry))
-                    .map(KeyValue::key)
-                    .toList();
-            Map<MemberId, PersistedState> records = new TreeMap<>();
-            List<KeyValue> obsoleteEntries = new ArrayList<>();
-            for (KeyValue entry : entries) {
-                String name = entry.key().substring(keyPrefix.length());
-                PersistedState record = FieldRules.isHexId(name)
-                        ? format.ignoringUnknownFields().tryRead(entry).orElse(null)
-                        : null;
-                if (record == null) {
-                    continue;
-                }
-                MemberId id = MemberId.parse(name);
-                boolean current =
-                        record.clusterId().equals(clusterId) && !(isAccepted(id) && predatesAcceptance(record));
-                // The record of a removed member may be the only evidence of lost writes.
-                if (list.find(id).isEmpty()
-                        && !(current && unacceptedLostWrites(record).isPresent())) {
-                    obsoleteEntries.add(entry);
-                } else if (current) {
-                    records.put(id, record);
-                }
-            }
+            Records parsed = parseRecords(entries, list, acceptance);
+            unsupportedKeys = parsed.unsupportedKeys();
+            Map<MemberId, PersistedState> records = parsed.current();
             publishedGeneration = records.values().stream()
                     .mapToLong(RollbackDetector::generation)
                     .max()
@@ -1011,11 +1019,12 @@ public final class RollbackDetector implements AutoCloseable {
             if (localId != null) {
                 Optional<KeyValue> localEntry = findEntry(entries, key(localId));
                 // An invalid record is not overwritten, because a newer agent may have written it.
-                if (localEntry.isEmpty() || format.tryRead(localEntry.get()).isPresent()) {
+                if (localEntry.isEmpty()
+                        || recordFormat(time.now()).tryRead(localEntry.get()).isPresent()) {
                     publish(localId, records.getOrDefault(localId, PersistedState.EMPTY), localEntry, etcd);
                 }
             }
-            for (KeyValue entry : obsoleteEntries) {
+            for (KeyValue entry : parsed.obsolete()) {
                 if (!unsupportedKeys.contains(entry.key())) {
                     deleteRecord(entry, observation, etcd);
                 }
@@ -1025,6 +1034,45 @@ public final class RollbackDetector implements AutoCloseable {
             marks = withLocalMark(Map.of());
             return Optional.of("Cannot synchronize the high-water marks under " + keyPrefix + ": " + e.getMessage());
         }
+    }
+
+    /**
+     * The agents' records in one cluster.
+     *
+     * @param obsolete the records of members that are no longer listed
+     * @param unsupportedKeys the records that a newer agent may have written
+     */
+    private record Records(
+            Map<MemberId, PersistedState> current, List<KeyValue> obsolete, List<String> unsupportedKeys) {}
+
+    private Records parseRecords(List<KeyValue> entries, MemberList list, @Nullable Acceptance accepted) {
+        ValueFormat<PersistedState> format = recordFormat(time.now());
+        Records records = new Records(new TreeMap<>(), new ArrayList<>(), new ArrayList<>());
+        for (KeyValue entry : entries) {
+            String name = entry.key().substring(keyPrefix.length());
+            if (!FieldRules.isHexId(name)) {
+                continue;
+            }
+            if (format.isPossiblyNewer(entry)) {
+                records.unsupportedKeys().add(entry.key());
+            }
+            PersistedState record =
+                    format.ignoringUnknownFields().tryRead(entry).orElse(null);
+            if (record == null) {
+                continue;
+            }
+            MemberId id = MemberId.parse(name);
+            boolean current = record.clusterId().equals(list.clusterId().hex())
+                    && !(accepted != null && accepted.members().contains(id.hex()) && predates(record, accepted));
+            // The record of a removed member may be the only evidence of lost writes.
+            if (list.find(id).isEmpty()
+                    && !(current && unacceptedLostWrites(record, accepted).isPresent())) {
+                records.obsolete().add(entry);
+            } else if (current) {
+                records.current().put(id, record);
+            }
+        }
+        return records;
     }
 
     /** Reads all keys under the prefix, or only the {@link #essentialKeys} if the response is too large. */
@@ -1083,7 +1131,7 @@ public final class RollbackDetector implements AutoCloseable {
         Map<MemberId, Claim> publishedMarks = new HashMap<>();
         records.forEach((id, record) -> {
             if (lostWrites == null) {
-                lostWrites = unacceptedLostWrites(record)
+                lostWrites = unacceptedLostWrites(record, acceptance)
                         .map(loss -> loss.withClaimedIn(key(id)))
                         .orElse(null);
             }
@@ -1110,20 +1158,24 @@ public final class RollbackDetector implements AutoCloseable {
     private Optional<Loss> claimedRollback(MemberId id, PersistedState record) {
         boolean isEarlierInvocation =
                 id.equals(localId) && isStartupChecked() && !Objects.equals(invocationId, record.invocationId());
-        return record.rollbacks().stream()
-                .filter(loss -> loss.memberId().equals(id.hex()))
-                .findFirst()
+        return reportedRollback(id, record)
                 .or(() -> raftStart()
                         .filter(start -> isEarlierInvocation)
                         .flatMap(start -> findRollback(start, record.localMark())));
     }
 
-    private Optional<Loss> unacceptedLostWrites(PersistedState record) {
-        return predatesAcceptance(record) ? Optional.empty() : Optional.ofNullable(record.lostWrites());
+    private static Optional<Loss> reportedRollback(MemberId id, PersistedState record) {
+        return record.rollbacks().stream()
+                .filter(loss -> loss.memberId().equals(id.hex()))
+                .findFirst();
     }
 
-    private boolean predatesAcceptance(PersistedState record) {
-        return generation(record) < acceptedGeneration();
+    private static Optional<Loss> unacceptedLostWrites(PersistedState record, @Nullable Acceptance accepted) {
+        return predates(record, accepted) ? Optional.empty() : Optional.ofNullable(record.lostWrites());
+    }
+
+    private static boolean predates(PersistedState record, @Nullable Acceptance accepted) {
+        return accepted != null && generation(record) < accepted.generation();
     }
 
     /** Returns whether the latest invocation has been checked for a rollback. */
@@ -1150,7 +1202,7 @@ public final class RollbackDetector implements AutoCloseable {
                         .toList(),
                 isLocalFinding(lostWrites)
                         ? lostWrites
-                        : unacceptedLostWrites(published).orElse(null),
+                        : unacceptedLostWrites(published, acceptance).orElse(null),
                 acceptance);
         boolean findingsChanged = !current.rollbacks().equals(published.rollbacks())
                 || !Objects.equals(current.lostWrites(), published.lostWrites())

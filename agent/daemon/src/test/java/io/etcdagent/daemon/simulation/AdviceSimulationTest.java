@@ -267,6 +267,21 @@ class AdviceSimulationTest {
     }
 
     @Test
+    void othersLostAfterLeave_dataThatWasMovedAsideIsOffered() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.run(cluster.host3, "leave --yes", Outcome.SUCCEEDED);
+            cluster.lose(cluster.host1, cluster.host2);
+            cluster.fixture.settle();
+
+            List<String> advice = cluster.advice(cluster.host3);
+
+            assertTrue(advice.stream().anyMatch(command -> command.endsWith("/snap/db")), advice::toString);
+            cluster.repair();
+        });
+    }
+
+    @Test
     void lastBackupIsOnHostThatHasLeft() {
         assertRepaired(3, cluster -> {
             cluster.run(cluster.host1, "backup now", Outcome.SUCCEEDED);

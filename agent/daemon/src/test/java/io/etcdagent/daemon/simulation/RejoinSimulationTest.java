@@ -97,12 +97,36 @@ class RejoinSimulationTest {
     }
 
     @Test
+    void join_targetHasRolledBackMember_dryRunIsRefusedToo() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.rebuild(0);
+            cluster.third.powerOn();
+            cluster.fixture.settle();
+            cluster.run(cluster.third, withConsent(cluster.join), OperationState.SUCCEEDED);
+            SimulatedHost.DiskImage image = cluster.third.saveDiskImage();
+            cluster.write(cluster.kept, 100);
+            scheduler.sleep(Duration.ofMinutes(1), "let the agents record the position");
+            cluster.third.restoreDataImage(image);
+            cluster.fixture.await("the member is back", cluster.fixture.node(cluster.third)::hasQuorum);
+            cluster.fixture.settle();
+            List<GateView> gates = cluster.run(cluster.host, cluster.join.withDryRun(true), OperationState.REFUSED)
+                    .gates();
+            assertTrue(
+                    gates.stream()
+                            .anyMatch(gate -> !gate.passed() && gate.evidence().contains("was rolled back")),
+                    gates::toString);
+        });
+    }
+
+    @Test
     void join_survivorNotNewerThanSource_needsNoConsent() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.rebuild(0);
             cluster.run(cluster.host, withConsent(RECOVER).withDryRun(true), OperationState.REFUSED);
-            assertTrue(cluster.run(cluster.host, cluster.join, OperationState.SUCCEEDED)
+            // The data is of another cluster, so its position does not justify a command that deletes it.
+            assertFalse(cluster.run(cluster.host, cluster.join, OperationState.SUCCEEDED)
                     .message()
                     .contains("rm -r"));
         });
@@ -237,6 +261,7 @@ class RejoinSimulationTest {
             assertTrue(cluster.fixture.awaitPhase(cluster.host, Phase.ADD));
             cluster.host.powerOff();
             cluster.rebuild(0);
+            cluster.fixture.settle();
             cluster.run(cluster.host, cluster.join, OperationState.SUCCEEDED);
         });
     }

@@ -43,6 +43,9 @@ final class SimulatedConnection implements EtcdConnection {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
 
+    /** The keepalive time plus the keepalive timeout of {@code GrpcConnections}. */
+    private static final Duration KEEPALIVE_LIMIT = Duration.ofSeconds(15);
+
     /** Who can make a call, and on which members. */
     private enum Scope {
         /** Any client, on any member. */
@@ -121,6 +124,8 @@ final class SimulatedConnection implements EtcdConnection {
         private void send() {
             if (!lost || scheduler.random().nextBoolean()) {
                 scheduler.schedule(randomLatency(), this::arrive);
+            } else {
+                drop();
             }
         }
 
@@ -129,6 +134,8 @@ final class SimulatedConnection implements EtcdConnection {
                 network.findClientListener(endpoint)
                         .ifPresentOrElse(
                                 node -> handle(new Channel(node, node.epoch())), () -> fail("connection refused"));
+            } else {
+                drop();
             }
         }
 
@@ -180,8 +187,17 @@ final class SimulatedConnection implements EtcdConnection {
                 } else if (!lost && isConnected()) {
                     response = result;
                     failure = error;
+                } else {
+                    drop();
                 }
             });
+        }
+
+        /** A call with a long timeout does not wait for all of it, because the keepalive pings go unanswered too. */
+        private void drop() {
+            if (deadlineNanos > scheduler.deadlineAfter(KEEPALIVE_LIMIT)) {
+                scheduler.schedule(KEEPALIVE_LIMIT, () -> fail("keepalive failed"));
+            }
         }
 
         private void fail(String cause) {

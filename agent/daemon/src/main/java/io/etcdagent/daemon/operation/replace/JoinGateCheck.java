@@ -4,7 +4,6 @@ import io.etcdagent.daemon.assessment.ConfiguredMember;
 import io.etcdagent.daemon.assessment.DataContents;
 import io.etcdagent.daemon.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.Liveness;
@@ -271,8 +270,6 @@ final class JoinGateCheck implements OperationGates {
                 .observations(preview.observations().stream()
                         .map(observation -> withLiveness(observation, host))
                         .toList())
-                .dataLoss(
-                        currentCluster.members().equals(preview.members()) ? currentCluster.dataLoss() : DataLoss.NONE)
                 .build();
     }
 
