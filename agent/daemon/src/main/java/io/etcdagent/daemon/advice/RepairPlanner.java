@@ -290,7 +290,8 @@ public final class RepairPlanner {
     }
 
     private Plan acceptRestore() {
-        if (hasAlarm("NOSPACE")) {
+        if (state.cluster().replacementCluster().orElseThrow().alarms().stream()
+                .anyMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
             // A snapshot includes the alarms, and the agent clears them only in its own cluster.
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
@@ -381,7 +382,7 @@ public final class RepairPlanner {
                         latest.isEmpty() || !responds || source.backup().isPresent())
                 .ifPresent(source -> steps.add(Steps.rebuild(
                         (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
-                                + (source.backup().isPresent() ? "a copy" : "this member's data")
+                                + (source.backup().isPresent() ? "a backup" : "this member's data")
                                 + " at revision " + source.revision(),
                         source.backup())));
         if (steps.isEmpty()) {
@@ -459,16 +460,17 @@ public final class RepairPlanner {
     }
 
     private Plan resolveLostWrites() {
+        NextStep accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
         if (state.uniqueWrites().level() == Level.CERTAIN
                 || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
-            return Plan.of(RepairAction.CHOOSE_CLUSTER, Steps.ACCEPT_ROLLBACK).or(keepLocalWrites());
+            return Plan.of(RepairAction.CHOOSE_CLUSTER, accept).or(keepLocalWrites());
         }
         List<Member> down =
                 otherVoters().stream().filter(voter -> !target.isServing(voter)).toList();
         return down.isEmpty()
-                ? Plan.of(RepairAction.ACCEPT_ROLLBACK, Steps.ACCEPT_ROLLBACK)
+                ? Plan.of(RepairAction.ACCEPT_ROLLBACK, accept)
                 : diagnose("To see whether the missing writes still exist", down)
-                        .or(Steps.ACCEPT_ROLLBACK);
+                        .or(accept);
     }
 
     private List<NextStep> keepLocalWrites() {
@@ -510,8 +512,7 @@ public final class RepairPlanner {
                 .isPresent()) {
             return plan;
         }
-        NextStep unlock = UnlockRequest.forceStep(record.operation(), record.host());
-        return plan.or(state.cluster().successor().isPresent() ? onServingHost(unlock) : unlock);
+        return plan.or(onTargetHost(UnlockRequest.forceStep(record.operation(), record.host())));
     }
 
     private boolean isUnderMaintenance() {
@@ -737,6 +738,11 @@ public final class RepairPlanner {
 
     private NextStep onServingHost(NextStep step) {
         return isServing() ? step : step.on(target.servingVoters().get(0).hostName());
+    }
+
+    /** An agent acts only on its own cluster, so a step for a successor must run on one of that cluster's hosts. */
+    private NextStep onTargetHost(NextStep step) {
+        return state.cluster().successor().isPresent() ? onServingHost(step) : step;
     }
 
     private List<Member> otherVoters() {

@@ -77,11 +77,13 @@ public record ClusterView(
      *
      * @param hasKnownMember whether it contains a known current or former member of this agent's cluster
      * @param joinable false if the peer URLs of all its voters refuse connections
+     * @param alarms its alarms, which are read only while another cluster responds at the local endpoint
      */
-    public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember, boolean joinable) {
+    public record OtherCluster(
+            URI endpoint, MemberList members, boolean hasKnownMember, boolean joinable, List<Alarm> alarms) {
 
         public OtherCluster(URI endpoint, MemberList members) {
-            this(endpoint, members, false, true);
+            this(endpoint, members, false, true, List.of());
         }
 
         public String describe() {

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.cluster;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -231,13 +232,22 @@ public final class OtherClusterDetector implements AutoCloseable {
                     // Several voters could not have a quorum unless one of them accepted peers.
                     boolean joinable =
                             list.voters().size() > 1 || !list.voters().stream().allMatch(this::refusesPeers);
-                    others.add(new OtherCluster(url, list, hasKnownMember, joinable));
+                    others.add(new OtherCluster(url, list, hasKnownMember, joinable, readAlarms(view, url)));
                 }
             } catch (EtcdException e) {
                 log.debug("No other cluster found at {}: {}", url, e.getMessage());
             }
         }
         return List.copyOf(others);
+    }
+
+    private List<Alarm> readAlarms(ClusterView view, URI url) {
+        try {
+            return view.clusterMismatch().isPresent() ? connections.get(url).alarms(CALL_TIMEOUT) : List.of();
+        } catch (EtcdException e) {
+            log.debug("Cannot read the alarms at {}: {}", url, e.getMessage());
+            return List.of();
+        }
     }
 
     /** Returns whether a joining member could not connect to this one, whose established connections may still work. */

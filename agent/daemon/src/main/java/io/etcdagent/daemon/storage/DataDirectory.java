@@ -238,14 +238,6 @@ public final class DataDirectory {
                 .toList();
     }
 
-    /** Returns the {@code member} directories that any operation has moved aside. */
-    public List<Path> listMovedAside() throws IOException {
-        try (Stream<Path> entries = Files.list(directory)) {
-            return entries.filter(path -> path.getFileName().toString().startsWith(MEMBER + "."))
-                    .toList();
-        }
-    }
-
     private static Stream<Path> existingPaths(Path first) {
         return numberedPaths(first).takeWhile(DataDirectory::exists);
     }

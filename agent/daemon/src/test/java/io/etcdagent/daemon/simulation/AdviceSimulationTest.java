@@ -267,21 +267,6 @@ class AdviceSimulationTest {
     }
 
     @Test
-    void othersLostAfterLeave_dataThatWasMovedAsideIsOffered() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            cluster.run(cluster.host3, "leave --yes", Outcome.SUCCEEDED);
-            cluster.lose(cluster.host1, cluster.host2);
-            cluster.fixture.settle();
-
-            List<String> advice = cluster.advice(cluster.host3);
-
-            assertTrue(advice.stream().anyMatch(command -> command.endsWith("/snap/db")), advice::toString);
-            cluster.repair();
-        });
-    }
-
-    @Test
     void lastBackupIsOnHostThatHasLeft() {
         assertRepaired(3, cluster -> {
             cluster.run(cluster.host1, "backup now", Outcome.SUCCEEDED);
@@ -1128,6 +1113,24 @@ class AdviceSimulationTest {
             images.forEach(SimulatedHost::restoreDataImage);
             cluster.fixture.await(
                     "the hosts are up", () -> images.keySet().stream().allMatch(SimulatedHost::isAgentResponsive));
+        });
+    }
+
+    @Test
+    void recreatedClusterHasNoSpaceAlarm() {
+        assertRepaired(1, cluster -> {
+            cluster.host1.unit().stopManually();
+            cluster.host1.wipeData();
+            cluster.host1.changeSettings(settings -> settings.withToken("recreated"));
+            cluster.host1.unit().startManually();
+            cluster.fixture.settle();
+            assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
+            cluster.fixture.settle();
+
+            List<String> advice = commandsOf(
+                    cluster.shell.run(cluster.host1, "etcd-agentctl health").steps());
+
+            assertTrue(advice.get(0).endsWith("alarm disarm"), advice::toString);
         });
     }
 

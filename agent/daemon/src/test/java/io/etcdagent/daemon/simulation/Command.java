@@ -64,6 +64,9 @@ public sealed interface Command {
     /** The command {@code etcdctl member remove}. */
     record RemoveMember(String id) implements Command {}
 
+    /** The command {@code etcdctl alarm disarm}, after the compaction and defragmentation that its step asks for. */
+    record DisarmAlarms() implements Command {}
+
     /** The command {@code etcdctl defrag}. */
     record Defragment() implements Command {}
 

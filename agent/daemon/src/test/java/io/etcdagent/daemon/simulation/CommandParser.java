@@ -192,6 +192,7 @@ public final class CommandParser {
         }
         return switch (next() + " " + next()) {
             case "member list" -> Report.OTHER;
+            case "alarm disarm" -> new Command.DisarmAlarms();
             case "member remove" -> new Command.RemoveMember(next());
             case "member update" ->
                 new Command.UpdateMember(next(), words.remove(0).replace("--peer-urls=", ""));

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.etcd.Alarm;
+import io.etcdagent.daemon.etcd.Member;
+
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -263,6 +266,8 @@ final class Shell {
             etcdctl(host, line).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
         } else if (command instanceof Command.Defragment) {
             etcdctl(host, line).defragment(FOLLOW_TIMEOUT);
+        } else if (command instanceof Command.DisarmAlarms) {
+            disarmAlarms(host, etcdctl(host, line));
         } else if (command instanceof Command.UpdateMember update) {
             etcdctl(host, line)
                     .updateMember(MemberId.parse(update.id()), List.of(URI.create(update.peerUrl())), CALL_TIMEOUT);
@@ -350,6 +355,18 @@ final class Shell {
                 .map(HealthReport.MemberHealth::endpoint)
                 .orElse(host.agentEndpoint().toString());
         return connect(host, endpoint);
+    }
+
+    private void disarmAlarms(SimulatedHost host, EtcdConnection connection) throws EtcdException {
+        connection.compact(connection.revision(CALL_TIMEOUT), CALL_TIMEOUT);
+        for (Member member : connection.members(CALL_TIMEOUT).members()) {
+            for (URI url : member.clientUrls()) {
+                connect(host, url.toString()).defragment(FOLLOW_TIMEOUT);
+            }
+        }
+        for (Alarm alarm : connection.alarms(CALL_TIMEOUT)) {
+            connection.disarm(alarm, CALL_TIMEOUT);
+        }
     }
 
     private EtcdConnection connect(SimulatedHost host, String endpoint) {

@@ -34,7 +34,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -200,7 +199,7 @@ public final class RestoredData {
 
     /**
      * Returns the source on this host that loses least: the member's database file, unless the latest backup is newer or
-     * the file is corrupt. Data that was moved aside is the last resort, because it may be of another history. A large file is checked only by the rebuild, so that a diagnosis stays fast.
+     * the file is corrupt. A large file is checked only by the rebuild, so that a diagnosis stays fast.
      */
     public Optional<RebuildSource> bestSource() {
         DataSource database = source(Optional.empty());
@@ -210,23 +209,8 @@ public final class RestoredData {
                         || (isQuickToCheck() && findCorruption(Optional.empty()).isPresent()));
         // A start without data leaves an empty database file, which has revision 1.
         return preferBackup || database.revision() <= 1
-                ? backup.or(this::findLatestMovedAside)
+                ? backup
                 : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
-    }
-
-    private Optional<RebuildSource> findLatestMovedAside() {
-        try {
-            return data().listMovedAside().stream()
-                    .map(directory -> directory.resolve("snap/db"))
-                    .map(file -> new RebuildSource(
-                            Optional.of(file),
-                            source(Optional.of(file.toString())).revision()))
-                    .filter(source -> source.revision() > 1)
-                    .max(Comparator.comparingLong(RebuildSource::revision));
-        } catch (IOException e) {
-            log.debug("Cannot list the data directory: {}", e.toString());
-            return Optional.empty();
-        }
     }
 
     private boolean isQuickToCheck() {
