@@ -186,7 +186,7 @@ print_settings() {
 
 # Extracts the metrics table from Metric.java. Groups are separated by empty lines.
 print_metrics() {
-    sed -n '/ ALL = parse("""/,/""")/ { //!p }' "$root/agent/daemon/src/main/java/io/etcdagent/daemon/metrics/Metric.java" |
+    sed -n '/ ALL = parse("""/,/""")/ { //!p }' "$root/agent/daemon/src/main/java/io/etcdagent/daemon/api/metrics/Metric.java" |
         sed -E -e 's/^ *(gauge|counter|histogram) (\w+)$/.It Ic \2\n.Em \1\n.br/' \
             -e 's/^ *(gauge|counter|histogram) (\w+)\{(.*)\}$/.It Ic \2 Pq \3\n.Em \1\n.br/' -e 's/^ *//'
 }

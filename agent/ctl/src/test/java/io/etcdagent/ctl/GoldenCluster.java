@@ -1,7 +1,7 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.daemon.InProcessAgent;
-import io.etcdagent.daemon.checks.Check;
+import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.testkit.AgentsSetup;

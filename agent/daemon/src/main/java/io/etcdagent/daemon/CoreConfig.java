@@ -1,11 +1,11 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.assessment.ConfiguredMember;
-import io.etcdagent.daemon.cluster.ClusterProbe.BootstrapPeers;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
-import io.etcdagent.daemon.coordination.Keys;
-import io.etcdagent.daemon.rollout.MaintenanceWindow;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.observation.cluster.ClusterProbe.BootstrapPeers;
+import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Optional;

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.cluster.NodeIdentity;
-import io.etcdagent.daemon.cluster.UnitHistory;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.preflight.Preflight;
-import io.etcdagent.daemon.rollout.ClusterKey;
-import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.UnitHistory;
+import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import java.util.concurrent.ExecutorService;
 
 /**

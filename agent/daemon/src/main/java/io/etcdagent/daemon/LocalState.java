@@ -1,12 +1,12 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.cluster.MemberCache;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.MemberCache;
 import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.OperationStore;
-import io.etcdagent.daemon.rollout.AuthorizationLedger;
-import io.etcdagent.daemon.rollout.EndedRollouts;
-import io.etcdagent.daemon.storage.AtomicFile;
-import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.operation.rollout.AuthorizationLedger;
+import io.etcdagent.daemon.operation.rollout.EndedRollouts;
 import java.nio.file.Path;
 import java.util.Optional;
 

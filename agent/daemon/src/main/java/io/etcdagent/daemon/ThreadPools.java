@@ -1,6 +1,6 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.http.HttpServer;
+import io.etcdagent.daemon.api.http.HttpServer;
 import io.netty.channel.Channel;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;

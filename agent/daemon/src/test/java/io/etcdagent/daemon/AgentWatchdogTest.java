@@ -1,15 +1,15 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.api.watchdog.SystemdNotifier;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.SettingValues;
-import io.etcdagent.daemon.discovery.EtcdDiscovery;
-import io.etcdagent.daemon.storage.StateDirectory;
-import io.etcdagent.daemon.supervision.SystemdNotifier;
+import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
+import io.etcdagent.daemon.host.files.StateDirectory;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.testing.FakeNotifySocket;
 import io.etcdagent.daemon.testing.FakeUnit;
-import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.testkit.Await;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.testing.DatabaseFragmenter;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;

@@ -1,17 +1,17 @@
 package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.host.files.StateDirectory;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.OperationStoreException;
-import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.testing.FakeTime;
-import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.ManualCommands;
-import io.etcdagent.daemon.unit.RescueTimer;
-import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.TestAgent;

@@ -7,10 +7,10 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.checks.Check;
+import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.operation.Guard;
-import io.etcdagent.daemon.preflight.PendingRestart;
-import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;

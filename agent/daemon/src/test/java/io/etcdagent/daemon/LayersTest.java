@@ -15,18 +15,18 @@ import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import com.tngtech.archunit.lang.ArchRule;
-import io.etcdagent.daemon.cluster.ClusterProbe;
-import io.etcdagent.daemon.cluster.HealthMonitor;
-import io.etcdagent.daemon.coordination.AgentRegistry;
-import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.coordination.SharedState;
-import io.etcdagent.daemon.data.ClientDisconnectedException;
-import io.etcdagent.daemon.data.Output;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.coordination.SharedState;
+import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
+import io.etcdagent.daemon.etcd.keyspace.Output;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.observation.cluster.ClusterProbe;
+import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.Procedures;
-import io.etcdagent.daemon.rollout.Rollouts;
-import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
 import java.time.Instant;
@@ -47,30 +47,30 @@ class LayersTest {
     private static final List<String> LAYERS = List.of(
             "config",
             "api",
-            "http",
-            "supervision",
-            "metrics",
-            "rollout",
+            "api.http",
+            "api.watchdog",
+            "api.metrics",
+            "operation.rollout",
             "operation.replace",
-            "backup",
             "operation.membership",
             "operation.maintenance",
             "operation",
-            "gates",
-            "diagnosis",
-            "checks",
-            "preflight",
-            "advice",
-            "assessment",
-            "cluster",
-            "coordination",
-            "discovery",
-            "data",
-            "etcd",
-            "tls",
-            "unit",
-            "storage",
-            "time");
+            "backup",
+            "decision.gates",
+            "decision.diagnosis",
+            "decision.nextstart",
+            "decision.advice",
+            "decision.assessment",
+            "observation.resources",
+            "observation.cluster",
+            "etcd.coordination",
+            "etcd.settings",
+            "etcd.keyspace",
+            "etcd.client",
+            "host.certificates",
+            "host.systemd",
+            "host.files",
+            "host.time");
 
     /** The generated registry of JSON adapters, which is loaded only through the service loader. */
     private static final String ADAPTERS = "jsonb";
@@ -138,7 +138,7 @@ class LayersTest {
     void observation_givesNoAdvice() {
         noClasses()
                 .that()
-                .resideInAPackage(packageName("cluster"))
+                .resideInAPackage(packageName("observation.cluster"))
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(NextStep.class)
@@ -150,7 +150,7 @@ class LayersTest {
     void unitStart_isCalledOnlyByEtcdStarter() {
         noClasses()
                 .that()
-                .resideOutsideOfPackage(packageName("unit"))
+                .resideOutsideOfPackage(packageName("host.systemd"))
                 .and()
                 .doNotHaveSimpleName("EtcdStarter")
                 .should()
@@ -208,7 +208,7 @@ class LayersTest {
     void grpc_isUsedOnlyByEtcdPackage() {
         noClasses()
                 .that()
-                .resideOutsideOfPackage(packageName("etcd"))
+                .resideOutsideOfPackage(packageName("etcd.client"))
                 .should()
                 .dependOnClassesThat()
                 .resideInAnyPackage("io.grpc..", "io.etcd..")
@@ -220,11 +220,14 @@ class LayersTest {
     void httpPackage_doesNotDependOnAgentLogic() {
         noClasses()
                 .that()
-                .resideInAPackage(packageName("http"))
+                .resideInAPackage(packageName("api.http"))
                 .should()
                 .dependOnClassesThat(resideInAPackage(DAEMON + "..")
                         .and(resideOutsideOfPackages(
-                                packageName("http"), packageName("tls"), packageName("storage"), packageName("time")))
+                                packageName("api.http"),
+                                packageName("host.certificates"),
+                                packageName("host.files"),
+                                packageName("host.time")))
                         .and(not(assignableTo(Output.class)))
                         .and(not(assignableTo(ClientDisconnectedException.class))))
                 .check(CLASSES);
@@ -234,7 +237,8 @@ class LayersTest {
     void netty_isUsedOnlyByNetworkCode() {
         noClasses()
                 .that()
-                .resideOutsideOfPackages(packageName("http"), packageName("supervision"), packageName("etcd"))
+                .resideOutsideOfPackages(
+                        packageName("api.http"), packageName("api.watchdog"), packageName("etcd.client"))
                 .and()
                 .doNotHaveFullyQualifiedName(ThreadPools.class.getName())
                 .should()

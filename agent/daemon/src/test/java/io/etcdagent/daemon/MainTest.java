@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.config.Setting;
-import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.UnitName;
 import java.io.ByteArrayOutputStream;

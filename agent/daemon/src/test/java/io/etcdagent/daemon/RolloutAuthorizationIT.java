@@ -222,7 +222,7 @@ final class RolloutAuthorizationIT {
         String operationId = first.client().operations().operations().get(0).id();
         resetMember(rollout);
 
-        try (LogCapture log = LogCapture.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
+        try (LogCapture log = LogCapture.of("io.etcdagent.daemon.operation.rollout.RolloutWorker")) {
             if (abort) {
                 second.client().abortRollout(CURRENT);
             } else {

@@ -76,7 +76,7 @@ final class RolloutControlIT {
         points.arm("move-leader.after");
         RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
-        try (LogCapture log = LogCapture.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
+        try (LogCapture log = LogCapture.of("io.etcdagent.daemon.operation.rollout.RolloutWorker")) {
             second.client().pauseRollout(changeRequest("change freeze"));
             Await.until(
                     "the operation is canceled",

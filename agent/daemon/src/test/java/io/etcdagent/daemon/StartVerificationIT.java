@@ -3,7 +3,7 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.gates.StartGates;
+import io.etcdagent.daemon.decision.gates.StartGates;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;

@@ -3,7 +3,7 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.http.TlsClient;
+import io.etcdagent.daemon.api.http.TlsClient;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.TestAgent;

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import io.etcdagent.daemon.metrics.Metric;
+import io.etcdagent.daemon.api.metrics.Metric;
 import io.etcdagent.testkit.Commands;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

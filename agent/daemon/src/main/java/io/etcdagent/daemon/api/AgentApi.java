@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.data.ClientDisconnectedException;
-import io.etcdagent.daemon.data.DataReader.Query;
-import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.http.ApiException;
-import io.etcdagent.daemon.http.Caller;
-import io.etcdagent.daemon.http.Response.Subscriber;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.Response.Subscriber;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
+import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.operation.IdempotencyKey;
-import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.data.ClientDisconnectedException;
-import io.etcdagent.daemon.data.DataReader;
-import io.etcdagent.daemon.data.DataReader.Query;
-import io.etcdagent.daemon.data.DataReader.TooManyReadsException;
-import io.etcdagent.daemon.data.DataReader.WatchQuery;
-import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.http.ApiException;
-import io.etcdagent.daemon.http.ProblemType;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.ProblemType;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
+import io.etcdagent.daemon.etcd.keyspace.DataReader;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.TooManyReadsException;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
+import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;

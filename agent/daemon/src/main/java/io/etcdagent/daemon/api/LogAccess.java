@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.http.Caller;
-import io.etcdagent.daemon.http.Response.Subscriber;
-import io.etcdagent.daemon.http.Role;
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.Response.Subscriber;
+import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;

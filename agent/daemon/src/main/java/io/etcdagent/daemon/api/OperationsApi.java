@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.http.ApiException;
-import io.etcdagent.daemon.http.Caller;
-import io.etcdagent.daemon.http.ProblemType;
-import io.etcdagent.daemon.http.Response.Subscriber;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.ProblemType;
+import io.etcdagent.daemon.api.http.Response.Subscriber;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;

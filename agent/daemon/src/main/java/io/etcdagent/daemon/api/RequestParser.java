@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.coordination.FieldRules;
-import io.etcdagent.daemon.discovery.EtcdSettings;
-import io.etcdagent.daemon.http.ApiException;
-import io.etcdagent.daemon.http.ProblemType;
-import io.etcdagent.daemon.http.Request;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.ProblemType;
+import io.etcdagent.daemon.api.http.Request;
+import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.host.files.Sha256;
 import io.etcdagent.daemon.operation.IdempotencyKey;
-import io.etcdagent.daemon.storage.Sha256;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.GuardRequest;

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.backup;
 
-import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.Hooks;
-import io.etcdagent.daemon.unit.Hooks.HookResult;
-import io.etcdagent.daemon.unit.Hooks.RunningHook;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
+import io.etcdagent.daemon.host.systemd.Hooks.RunningHook;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;

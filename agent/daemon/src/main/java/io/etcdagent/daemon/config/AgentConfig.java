@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.config;
 
+import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.checks.Check;
-import io.etcdagent.daemon.coordination.Keys;
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.etcd.EtcdLogin;
-import io.etcdagent.daemon.etcd.TlsFiles;
-import io.etcdagent.daemon.http.TlsListener;
-import io.etcdagent.daemon.rollout.MaintenanceWindow;
+import io.etcdagent.daemon.etcd.client.EtcdLogin;
+import io.etcdagent.daemon.etcd.client.TlsFiles;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.observation.resources.Check;
+import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetSocketAddress;
 import java.net.URI;

@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.config;
 
+import io.etcdagent.daemon.api.http.CertificateRoles;
+import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.checks.Check;
-import io.etcdagent.daemon.coordination.Keys;
-import io.etcdagent.daemon.discovery.EtcdSettings;
-import io.etcdagent.daemon.discovery.SourcedValue;
-import io.etcdagent.daemon.etcd.EtcdLogin;
-import io.etcdagent.daemon.etcd.TlsFiles;
-import io.etcdagent.daemon.http.CertificateRoles;
-import io.etcdagent.daemon.http.TlsListener;
-import io.etcdagent.daemon.rollout.MaintenanceWindow;
+import io.etcdagent.daemon.etcd.client.EtcdLogin;
+import io.etcdagent.daemon.etcd.client.TlsFiles;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.observation.resources.Check;
+import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;

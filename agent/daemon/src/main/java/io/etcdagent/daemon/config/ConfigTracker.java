@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.config;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.discovery.EtcdDiscovery.DiscoveryResult;
-import io.etcdagent.daemon.discovery.EtcdSettings;
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.discovery.SourcedValue;
-import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.config;
 
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;

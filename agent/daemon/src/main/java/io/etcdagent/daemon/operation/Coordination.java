@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
 
 /**
  * The state that serializes disruptions and survives a crash of the agent.

@@ -1,13 +1,15 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.advice.Steps;
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -22,7 +24,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A healthy member does not prove that the record is obsolete, because its agent may be paused between the final
  * gate check and the stop. An unlock without force is therefore allowed only on that agent, and only while no operation
- * is running. Two agents never share a node (see {@link io.etcdagent.daemon.storage.StateDirectory}).
+ * is running. Two agents never share a node (see {@link io.etcdagent.daemon.host.files.StateDirectory}).
  */
 public final class DisruptionUnlocker {
 

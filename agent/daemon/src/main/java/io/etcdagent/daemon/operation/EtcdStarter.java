@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.gates.PreflightGate;
-import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.decision.gates.PreflightGate;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.UnitException;
 
 /** Starts etcd after a preflight. {@code LayersTest} enforces that operations have no other way to start it. */
 public final class EtcdStarter {

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.VersionedJson;
-import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;

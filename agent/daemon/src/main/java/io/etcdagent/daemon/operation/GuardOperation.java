@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.Quorum;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.OperationKind;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.unit.Hooks;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;

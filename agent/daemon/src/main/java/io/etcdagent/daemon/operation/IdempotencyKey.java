@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem.ConflictView;
 

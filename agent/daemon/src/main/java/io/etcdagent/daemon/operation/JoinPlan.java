@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

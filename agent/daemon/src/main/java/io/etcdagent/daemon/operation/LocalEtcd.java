@@ -1,14 +1,15 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.daemon.assessment.Assessment.Intent;
-import io.etcdagent.daemon.assessment.ConfiguredMember;
-import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.preflight.PendingRestart;
-import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.List;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;

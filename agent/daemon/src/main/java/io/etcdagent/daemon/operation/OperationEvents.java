@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Heartbeat;
-import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Heartbeat;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;

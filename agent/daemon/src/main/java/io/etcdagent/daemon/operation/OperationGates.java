@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationRequest;
 import java.util.List;

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.PhaseRules;
-import io.etcdagent.daemon.coordination.VersionedJson;
-import io.etcdagent.daemon.storage.AtomicFile;
-import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;

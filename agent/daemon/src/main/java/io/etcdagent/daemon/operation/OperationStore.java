@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
-import io.etcdagent.daemon.coordination.PhaseRules;
-import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
-import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import java.util.Optional;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import java.util.Optional;

@@ -1,8 +1,9 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.StartGates;
-import io.etcdagent.daemon.gates.StopGates;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.StartGates;
+import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import java.util.EnumMap;

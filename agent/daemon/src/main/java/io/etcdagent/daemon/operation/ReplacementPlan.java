@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

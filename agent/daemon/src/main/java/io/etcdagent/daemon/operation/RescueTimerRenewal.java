@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.preflight.PendingRestart;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;

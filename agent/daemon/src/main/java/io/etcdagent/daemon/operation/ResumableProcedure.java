@@ -1,7 +1,8 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import java.util.Optional;
 
 /**

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.assessment.UniqueWrites;
-import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.Quorum;
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.gates.PreflightGate;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites;
+import io.etcdagent.daemon.decision.gates.PreflightGate;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Phase;

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.data.ClientDisconnectedException;
-import io.etcdagent.daemon.data.DataReader.Query;
-import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.http.ApiException;
-import io.etcdagent.daemon.http.Caller;
-import io.etcdagent.daemon.http.ProblemType;
-import io.etcdagent.daemon.http.Response;
-import io.etcdagent.daemon.http.Router.Route;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.ProblemType;
+import io.etcdagent.daemon.api.http.Response;
+import io.etcdagent.daemon.api.http.Router.Route;
+import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
+import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;

@@ -2,9 +2,9 @@ package io.etcdagent.daemon.api;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.State;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;

@@ -2,11 +2,11 @@ package io.etcdagent.daemon.api;
 
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.data.ClientDisconnectedException;
-import io.etcdagent.daemon.data.DataReader.KeyQuery;
-import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.http.Curl;
-import io.etcdagent.daemon.http.UnixListenerFixture;
+import io.etcdagent.daemon.api.http.Curl;
+import io.etcdagent.daemon.api.http.UnixListenerFixture;
+import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
+import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;

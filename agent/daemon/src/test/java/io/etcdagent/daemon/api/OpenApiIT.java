@@ -2,7 +2,7 @@ package io.etcdagent.daemon.api;
 
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.http.Curl;
+import io.etcdagent.daemon.api.http.Curl;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.testkit.TestAgent;

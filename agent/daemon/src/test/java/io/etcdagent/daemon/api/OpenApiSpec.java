@@ -3,7 +3,7 @@ package io.etcdagent.daemon.api;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.http.Curl;
+import io.etcdagent.daemon.api.http.Curl;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;

@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.OpenApiSpec.Node;
-import io.etcdagent.daemon.http.ProblemType;
-import io.etcdagent.daemon.http.Router.Route;
+import io.etcdagent.daemon.api.http.ProblemType;
+import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.protocol.WireEnum;
 import java.io.IOException;
 import java.lang.reflect.ParameterizedType;

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.api;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.http.Response;
+import io.etcdagent.daemon.api.http.Response;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;

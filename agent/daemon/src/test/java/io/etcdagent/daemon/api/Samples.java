@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import io.etcdagent.protocol.AlarmsView;

@@ -3,9 +3,9 @@ package io.etcdagent.daemon.backup;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
 import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.testing.FakeTime;
-import io.etcdagent.daemon.unit.Hooks.HookResult;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

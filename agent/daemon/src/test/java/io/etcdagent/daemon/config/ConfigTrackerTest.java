@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.discovery.EtcdDiscovery.DiscoveryResult;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
 import io.etcdagent.daemon.testing.FakeTime;
 import java.net.URI;
 import java.util.HashMap;

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.config;
 
-import io.etcdagent.daemon.discovery.EtcdDiscovery;
-import io.etcdagent.daemon.discovery.EtcdSettings;
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.List;

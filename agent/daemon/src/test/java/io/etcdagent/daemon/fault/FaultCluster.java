@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.fault;
 
 import io.etcdagent.daemon.FaultInjectingAgent;
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.EtcdFailover;
-import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.LeaseId;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.AgentsSetup;

@@ -7,10 +7,10 @@ import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.host.time.Heartbeat;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationHistory.SavedOperation;
 import io.etcdagent.daemon.testing.FakeTime;
-import io.etcdagent.daemon.time.Heartbeat;
-import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;

@@ -8,12 +8,12 @@ import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.host.time.Heartbeat;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.Heartbeat;
-import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.testkit.Await;
 import java.time.Duration;

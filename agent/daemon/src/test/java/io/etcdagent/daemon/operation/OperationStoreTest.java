@@ -5,8 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.coordination.VersionedJson;
-import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.nio.charset.StandardCharsets;

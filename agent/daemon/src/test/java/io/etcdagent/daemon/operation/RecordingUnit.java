@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.testing.FakeUnit;
-import io.etcdagent.daemon.unit.RescueTimer;
-import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.daemon.unit.UnitState;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

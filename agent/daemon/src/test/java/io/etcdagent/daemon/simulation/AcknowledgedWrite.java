@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.client.ClusterId;
 
 /**
  * A write for which a client has received a successful response.

@@ -6,10 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.http.ApiException;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RequestRefusedException;
-import io.etcdagent.daemon.rollout.Rollouts;
+import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.SimulatedOperator.RepairFailedException;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;

@@ -4,12 +4,12 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.VersionedJson;
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.rollout.Rollout;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.operation.rollout.Rollout;
 import io.etcdagent.daemon.simulation.EtcdNode.Phase;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;

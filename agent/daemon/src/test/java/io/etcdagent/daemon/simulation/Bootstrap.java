@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdVersion;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.simulation.EtcdExit.Cause;
 import java.net.URI;
 import java.util.Comparator;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.OperationKind;

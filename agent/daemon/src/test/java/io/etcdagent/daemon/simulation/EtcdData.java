@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.etcd.EtcdVersion;
-import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
 import java.net.URI;
 import java.util.List;
 import java.util.Map;

@@ -3,9 +3,9 @@ package io.etcdagent.daemon.simulation;
 import static io.etcdagent.datadir.testing.Protobuf.message;
 import static io.etcdagent.datadir.testing.Protobuf.varint;
 
-import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.simulation.filesystem.Content;
 import io.etcdagent.datadir.testing.BoltFileWriter;
 import io.etcdagent.datadir.testing.BoltFileWriter.Entry;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.simulation.Bootstrap.StartFailedException;
 import io.etcdagent.daemon.simulation.EtcdExit.Cause;
 import java.net.URI;

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.EtcdException.Kind;
-import io.etcdagent.daemon.etcd.KvHash;
-import io.etcdagent.daemon.etcd.LeaseId;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.etcd.Transaction.Write;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
+import io.etcdagent.daemon.etcd.client.KvHash;
+import io.etcdagent.daemon.etcd.client.LeaseId;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.client.Transaction.Write;
 import io.etcdagent.daemon.simulation.SimulatedKeyStore.Usage;
 import java.time.Duration;
 import java.util.List;

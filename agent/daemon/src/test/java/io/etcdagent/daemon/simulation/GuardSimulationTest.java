@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.simulation.SimulatedGuard.State;

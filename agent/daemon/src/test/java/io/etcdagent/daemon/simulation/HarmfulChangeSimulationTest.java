@@ -6,12 +6,12 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
-import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.simulation.SimulatedHost.DataCopy;
 import io.etcdagent.daemon.simulation.SimulatedHost.DiskImage;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
-import io.etcdagent.daemon.storage.Volumes;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;

@@ -3,10 +3,10 @@ package io.etcdagent.daemon.simulation;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.VersionedJson;
-import io.etcdagent.daemon.etcd.KeyValue;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;

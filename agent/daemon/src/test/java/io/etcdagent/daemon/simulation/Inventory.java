@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.client.Member;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;

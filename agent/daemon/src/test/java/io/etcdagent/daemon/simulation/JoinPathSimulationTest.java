@@ -3,7 +3,7 @@ package io.etcdagent.daemon.simulation;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;

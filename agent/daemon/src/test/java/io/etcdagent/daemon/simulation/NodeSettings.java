@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import java.net.URI;
 import java.util.LinkedHashMap;
 import java.util.List;

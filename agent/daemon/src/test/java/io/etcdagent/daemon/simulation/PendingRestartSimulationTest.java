@@ -3,7 +3,7 @@ package io.etcdagent.daemon.simulation;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.simulation.filesystem.Content;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;

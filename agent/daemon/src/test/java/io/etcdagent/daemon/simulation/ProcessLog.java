@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.data.SnapshotException;
-import io.etcdagent.daemon.data.SnapshotFile;
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.EtcdLogin;
-import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdLogin;
+import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
+import io.etcdagent.daemon.etcd.keyspace.SnapshotFile;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.DataDirectorySnapshot;

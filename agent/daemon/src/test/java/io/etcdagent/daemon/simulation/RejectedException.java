@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdException.Kind;
+import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
 
 /** Thrown when etcd rejects a request without changing anything. The messages match those of a real etcd. */
 final class RejectedException extends Exception {

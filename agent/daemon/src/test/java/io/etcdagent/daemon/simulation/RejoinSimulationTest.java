@@ -4,9 +4,9 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;

@@ -2,10 +2,10 @@ package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.http.ApiException;
-import io.etcdagent.daemon.http.Caller;
-import io.etcdagent.daemon.http.Role;
-import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.Role;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;

@@ -220,7 +220,10 @@ class SafetyRulesTest {
             new Rule(
                     "a refresh waits for a health check that started after the request",
                     Simulation.AGENTS,
-                    new Mutation("cluster/HealthMonitor", "sequence = lastStarted + 1;", "sequence = lastStarted;")),
+                    new Mutation(
+                            "observation/cluster/HealthMonitor",
+                            "sequence = lastStarted + 1;",
+                            "sequence = lastStarted;")),
             new Rule(
                     "crash recovery starts etcd even if the unit is active",
                     Simulation.RARE_FAULTS,
@@ -231,7 +234,7 @@ class SafetyRulesTest {
             new Rule(
                     "a NOSPACE alarm does not fail the start gates",
                     Simulation.RARE_FAULTS,
-                    new Mutation("gates/StartGates", "Set.of(\"NOSPACE\")", "Set.of()")),
+                    new Mutation("decision/gates/StartGates", "Set.of(\"NOSPACE\")", "Set.of()")),
 
             // The preflight.
             new Rule(
@@ -252,19 +255,24 @@ class SafetyRulesTest {
                     "the preflight checks for force-new-cluster",
                     Simulation.HARMFUL_START,
                     new Mutation(
-                            "preflight/HostPreflight", "findings.addAll(ForceNewClusterCheck.check(nextStart));", "")),
+                            "decision/nextstart/HostPreflight",
+                            "findings.addAll(ForceNewClusterCheck.check(nextStart));",
+                            "")),
             new Rule(
                     "the preflight checks the version",
                     Simulation.WRONG_VERSION,
-                    new Mutation("preflight/HostPreflight", "minorsAhead == 0 || minorsAhead == 1", "true")),
+                    new Mutation("decision/nextstart/HostPreflight", "minorsAhead == 0 || minorsAhead == 1", "true")),
             new Rule(
                     "the preflight checks the peer URL",
                     Simulation.WRONG_PEER_URL,
-                    new Mutation("preflight/HostPreflight", "findings.addAll(checkPeerUrls(nextStart, cluster));", "")),
+                    new Mutation(
+                            "decision/nextstart/HostPreflight",
+                            "findings.addAll(checkPeerUrls(nextStart, cluster));",
+                            "")),
             new Rule(
                     "the preflight checks whose data it is",
                     Simulation.OTHER_MEMBERS_DATA,
-                    new Mutation("preflight/DataCheck", "checkOwner(data, nextStart, cluster))", ")")),
+                    new Mutation("decision/nextstart/DataCheck", "checkOwner(data, nextStart, cluster))", ")")),
             new Rule(
                     "the rescue timer is disarmed while a start is harmful",
                     Simulation.HELD_DOWN,
@@ -278,11 +286,11 @@ class SafetyRulesTest {
             new Rule(
                     "a restarted member must have the same peers",
                     Simulation.LATE_FORK,
-                    new Mutation("gates/StartGates", "!expectation.members().isEmpty()", "false")),
+                    new Mutation("decision/gates/StartGates", "!expectation.members().isEmpty()", "false")),
             new Rule(
                     "a restarted member must not have older data",
                     Simulation.ROLLBACK_WHILE_STOPPED,
-                    new Mutation("gates/StartGates", "expectation.commitIndex() > 0", "false")),
+                    new Mutation("decision/gates/StartGates", "expectation.commitIndex() > 0", "false")),
             new Rule(
                     "a crash loop is reported before the verify timeout",
                     Simulation.CRASH_LOOP,
@@ -292,13 +300,16 @@ class SafetyRulesTest {
             new Rule(
                     "lost writes make the verdict unhealthy",
                     Simulation.CLUSTER_ROLLBACK,
-                    new Mutation("cluster/RollbackDetector", "checkForLostWrites(observation, list);", ""),
-                    new Mutation("cluster/RollbackDetector", "atStartup.isMissingEntriesOf(previousMark)", "false")),
+                    new Mutation("observation/cluster/RollbackDetector", "checkForLostWrites(observation, list);", ""),
+                    new Mutation(
+                            "observation/cluster/RollbackDetector",
+                            "atStartup.isMissingEntriesOf(previousMark)",
+                            "false")),
             new Rule(
                     "an accepted rollback is no longer reported",
                     Simulation.CLUSTER_ROLLBACK,
                     new Mutation(
-                            "cluster/RollbackDetector",
+                            "observation/cluster/RollbackDetector",
                             ".flatMap(this::parseAcceptance).ifPresent(this::apply);",
                             ";")),
             new Rule(
@@ -308,12 +319,13 @@ class SafetyRulesTest {
             new Rule(
                     "log lines from before a change are not evidence",
                     Simulation.OUTDATED_LOG,
-                    new Mutation("diagnosis/Diagnostics", "etcdDown && !invocation.lines().isEmpty()", "false")),
+                    new Mutation(
+                            "decision/diagnosis/Diagnostics", "etcdDown && !invocation.lines().isEmpty()", "false")),
             new Rule(
                     "the diagnosis of a lost quorum offers a rebuild",
                     Simulation.LOST_QUORUM,
                     new Mutation(
-                            "advice/RepairPlanner",
+                            "decision/advice/RepairPlanner",
                             ".or(rebuild(\"Only if a majority of the members is permanently lost\"))",
                             "")),
 
@@ -322,12 +334,14 @@ class SafetyRulesTest {
                     "only the head of the queue holds the lock",
                     Simulation.LOCK,
                     new Mutation(
-                            "coordination/RestartLock", "key.createRevision() < lockKey.createRevision()", "false")),
+                            "etcd/coordination/RestartLock",
+                            "key.createRevision() < lockKey.createRevision()",
+                            "false")),
             new Rule(
                     "lease validity is counted from when the keep-alive was sent",
                     Simulation.FROZEN_HOLDER,
                     new Mutation(
-                            "coordination/RestartLock",
+                            "etcd/coordination/RestartLock",
                             "sentNanos + validityNanos(grantedTtl)",
                             "time.nanos() + validityNanos(grantedTtl)")),
 
@@ -335,7 +349,7 @@ class SafetyRulesTest {
             new Rule(
                     "no member is stopped while another operation has the record",
                     Simulation.FROZEN_AGENT,
-                    new Mutation("coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
+                    new Mutation("etcd/coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Mutation(
                             "operation/GateCheck",
                             "new RecordState.OwnedByOther(disruption.describe(), disruption.host())",
@@ -343,7 +357,7 @@ class SafetyRulesTest {
             new Rule(
                     "only the owner removes the record",
                     Simulation.LOCK,
-                    new Mutation("coordination/DisruptionRecord", ".ifCreatedAt(keys.disruption(), token)", "")),
+                    new Mutation("etcd/coordination/DisruptionRecord", ".ifCreatedAt(keys.disruption(), token)", "")),
 
             // The stop.
             new Rule(
@@ -437,21 +451,21 @@ class SafetyRulesTest {
                     "the start inhibitor is removed after the new data is in place",
                     Simulation.INSTALLATION,
                     new Mutation(
-                            "storage/DataDirectory",
+                            "host/files/DataDirectory",
                             "moveAside(suffix); new AtomicFile(",
                             "moveAside(suffix); unblockStart(); new AtomicFile(")),
             new Rule(
                     "a rename is synced before the next step",
                     Simulation.INSTALLATION,
                     new Mutation(
-                            "storage/DataDirectory",
+                            "host/files/DataDirectory",
                             "AtomicFile.syncParent(target); AtomicFile.syncParent(source);",
                             "")),
             new Rule(
                     "the old data is not deleted",
                     Simulation.INSTALLATION,
                     new Mutation(
-                            "storage/DataDirectory",
+                            "host/files/DataDirectory",
                             "rename(member(), unusedPath(directory.resolve(MEMBER + \".\" + suffix)));",
                             "deleteRecursively(member());")),
             new Rule(
@@ -473,7 +487,7 @@ class SafetyRulesTest {
                     "a recovery needs only a quorum of healthy voters",
                     Simulation.TWO_WIPED,
                     new Mutation(
-                            "gates/RecoverGates",
+                            "decision/gates/RecoverGates",
                             "if (others.hasQuorum())",
                             "if (others.hasQuorum() && others.describeUnhealthyVoters().isEmpty())")),
 
@@ -488,22 +502,22 @@ class SafetyRulesTest {
             new Rule(
                     "running voters prevent a rebuild even if they reject the agent",
                     Simulation.REJECTED_AGENT,
-                    new Mutation("gates/RebuildGates", "runningVoters >= context.quorum()", "false")),
+                    new Mutation("decision/gates/RebuildGates", "runningVoters >= context.quorum()", "false")),
             new Rule(
                     "a rebuild from data behind the high-water mark reports the loss",
                     Simulation.LAGGING_MEMBER,
-                    new Mutation("gates/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
+                    new Mutation("decision/gates/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
             new Rule(
                     "a rebuild is refused while a survivor does not report its data",
                     Simulation.SILENT_SURVIVOR,
                     new Mutation(
-                            "gates/RebuildGates",
+                            "decision/gates/RebuildGates",
                             "context.mayBeNewer(peer) || (peer.voter()",
                             "!peer.isAliveButUnresponsive() && (context.mayBeNewer(peer) || peer.voter()")),
             new Rule(
                     "a rebuild is refused while writes are only in the WAL",
                     Simulation.POWER_FAILURE,
-                    new Mutation("gates/RebuildGates", "? backlog.committed() : 0", "? 0 : 0")),
+                    new Mutation("decision/gates/RebuildGates", "? backlog.committed() : 0", "? 0 : 0")),
             new Rule(
                     "the consent to a rebuild does not cover a greater loss",
                     Simulation.GROWING_LOSS,
@@ -544,28 +558,32 @@ class SafetyRulesTest {
             new Rule(
                     "a second cluster makes the verdict unhealthy",
                     Simulation.UNNOTICED_LAG,
-                    new Mutation("cluster/OtherClusterDetector", "view.withOtherClusters(search(view, urls))", "view")),
+                    new Mutation(
+                            "observation/cluster/OtherClusterDetector",
+                            "view.withOtherClusters(search(view, urls))",
+                            "view")),
 
             // The rules against a loss of writes, in schedules that are not written for them.
             new Rule(
                     "loss: a request without the names is refused",
                     Simulation.DISASTERS,
-                    new Mutation("gates/LossGate", "if (members.isEmpty())", "if (true)")),
+                    new Mutation("decision/gates/LossGate", "if (members.isEmpty())", "if (true)")),
             new Rule(
                     "loss: a rebuild asks for the voters that do not respond",
                     Simulation.DISASTERS,
-                    new Mutation("gates/RebuildGates", "|| (peer.voter() && peer.commitIndex().isEmpty())", "")),
+                    new Mutation(
+                            "decision/gates/RebuildGates", "|| (peer.voter() && peer.commitIndex().isEmpty())", "")),
             new Rule(
                     "loss: unique writes are not replaced without consent",
                     Simulation.DISASTERS,
                     new Mutation(
-                            "gates/DataVerdict",
+                            "decision/gates/DataVerdict",
                             "return uniqueWrites.level() == UniqueWrites.Level.NONE &&",
                             "return")),
             new Rule(
                     "loss: the data of another cluster may have unique writes",
                     Simulation.DISASTERS,
-                    new Mutation("assessment/UniqueWrites", "? compareWithSource(data, target)", "? NONE")),
+                    new Mutation("decision/assessment/UniqueWrites", "? compareWithSource(data, target)", "? NONE")),
             new Rule(
                     "loss: an older backup is not suggested for a rebuild",
                     Simulation.DISASTERS,
@@ -576,7 +594,7 @@ class SafetyRulesTest {
                     "etcd is not started on an empty directory",
                     Simulation.EMPTY_DIRECTORY,
                     new Mutation(
-                            "preflight/DataCheck",
+                            "decision/nextstart/DataCheck",
                             "List.of(noData(nextStart, configuredWal, runningWal))",
                             "List.of()")),
             new Rule(
@@ -589,7 +607,8 @@ class SafetyRulesTest {
             new Rule(
                     "a restarted learner passes the start gates",
                     Simulation.LEARNER,
-                    new Mutation("gates/StartGates", "expectation.allowLearner() && !status", "false && !status")),
+                    new Mutation(
+                            "decision/gates/StartGates", "expectation.allowLearner() && !status", "false && !status")),
             new Rule(
                     "a recovered learner is not promoted",
                     Simulation.LEARNER,

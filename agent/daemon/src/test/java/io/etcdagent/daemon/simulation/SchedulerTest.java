@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.host.time.Time;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

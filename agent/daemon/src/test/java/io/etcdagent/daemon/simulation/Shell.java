@@ -1,16 +1,15 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.Member;
-
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.http.ApiException;
-import io.etcdagent.daemon.http.Caller;
-import io.etcdagent.daemon.http.ProblemType;
-import io.etcdagent.daemon.http.Role;
-import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.ProblemType;
+import io.etcdagent.daemon.api.http.Role;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.simulation.Command.Report;
 import io.etcdagent.daemon.simulation.Command.Systemctl;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Transaction.Write;
+import io.etcdagent.daemon.etcd.client.Transaction.Write;
 import io.etcdagent.daemon.simulation.SimulatedKeyStore.Usage;
 import java.time.Duration;
 import java.util.ArrayList;

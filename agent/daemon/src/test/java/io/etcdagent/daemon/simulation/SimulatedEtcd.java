@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.PortState;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.PortState;
 import java.net.URI;
 import java.time.Duration;
 import java.util.HashMap;

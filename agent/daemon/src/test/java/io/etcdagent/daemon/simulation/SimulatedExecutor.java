@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.host.time.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;

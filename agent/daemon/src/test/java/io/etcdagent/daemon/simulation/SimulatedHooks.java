@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdVersion;
-import io.etcdagent.daemon.unit.Hooks;
-import io.etcdagent.daemon.unit.Hooks.HookResult;
-import io.etcdagent.daemon.unit.Hooks.RunningHook;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
+import io.etcdagent.daemon.host.systemd.Hooks.RunningHook;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.etcd.Transaction.Comparison;
-import io.etcdagent.daemon.etcd.Transaction.Write;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.Transaction.Comparison;
+import io.etcdagent.daemon.etcd.client.Transaction.Write;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;

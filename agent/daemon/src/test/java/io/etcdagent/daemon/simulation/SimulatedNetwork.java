@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;

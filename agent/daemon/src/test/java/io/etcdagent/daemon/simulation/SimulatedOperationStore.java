@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.simulation.filesystem.Content;
 import io.etcdagent.daemon.simulation.filesystem.Inode;
-import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.unit.Hooks;
-import io.etcdagent.daemon.unit.Hooks.HookResult;
-import io.etcdagent.daemon.unit.Hooks.RunningHook;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
+import io.etcdagent.daemon.host.systemd.Hooks.RunningHook;
 import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
 import java.util.List;

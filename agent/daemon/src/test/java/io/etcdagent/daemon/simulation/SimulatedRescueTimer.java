@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.unit.RescueTimer;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import java.time.Duration;
 
 /** The systemd timer that starts etcd if the agent dies after stopping it. */

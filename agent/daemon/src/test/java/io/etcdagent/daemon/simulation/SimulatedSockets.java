@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.ClientTls;
-import io.etcdagent.daemon.etcd.EtcdHttp;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.Network;
-import io.etcdagent.daemon.etcd.PeerListener;
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.EtcdHttp;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.Network;
+import io.etcdagent.daemon.etcd.client.PeerListener;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.URI;

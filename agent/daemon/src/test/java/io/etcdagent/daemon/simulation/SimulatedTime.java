@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.host.time.Time;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.UUID;

@@ -1,17 +1,17 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdVersion;
-import io.etcdagent.daemon.preflight.EtcdProcessInfo;
+import io.etcdagent.daemon.decision.nextstart.EtcdProcessInfo;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.simulation.EtcdNode.Phase;
 import io.etcdagent.daemon.simulation.filesystem.Content;
 import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.ManualCommands;
-import io.etcdagent.daemon.unit.RescueTimer;
-import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdConnection.Watch;
-import io.etcdagent.daemon.etcd.EtcdConnection.WatchListener;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.EtcdException.Kind;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.Watch;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchListener;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayDeque;

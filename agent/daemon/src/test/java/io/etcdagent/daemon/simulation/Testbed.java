@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;

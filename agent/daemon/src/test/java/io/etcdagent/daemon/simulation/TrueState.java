@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.assessment.Assessment;
-import io.etcdagent.daemon.assessment.Assessment.Intent;
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.Quorum;
-import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Quorum;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;

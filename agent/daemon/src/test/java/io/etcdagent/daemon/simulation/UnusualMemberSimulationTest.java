@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.Alarm;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;

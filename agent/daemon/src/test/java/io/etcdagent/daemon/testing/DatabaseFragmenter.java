@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import java.time.Duration;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.unit.Hooks;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

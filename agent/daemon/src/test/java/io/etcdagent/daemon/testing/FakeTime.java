@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.time.SystemTime;
+import io.etcdagent.daemon.host.time.SystemTime;
 import java.time.Instant;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.preflight.PreflightFinding;
-import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.ManualCommands;
-import io.etcdagent.daemon.unit.RescueTimer;
-import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;

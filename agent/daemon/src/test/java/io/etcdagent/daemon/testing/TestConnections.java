@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.etcd.ClientTls;
-import io.etcdagent.daemon.etcd.Credentials;
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.EtcdLogin;
-import io.etcdagent.daemon.etcd.GrpcConnections;
-import io.etcdagent.daemon.etcd.PortState;
-import io.etcdagent.daemon.etcd.TlsFiles;
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.Credentials;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdLogin;
+import io.etcdagent.daemon.etcd.client.GrpcConnections;
+import io.etcdagent.daemon.etcd.client.PortState;
+import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.unit.ProcessLauncher;
+import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import java.nio.file.Path;
 import java.util.Optional;
 

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation.maintenance;
 
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.operation.maintenance;
 
-import io.etcdagent.daemon.gates.DiskSpaceGate;
-import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.SnapshotGate;
-import io.etcdagent.daemon.gates.StartGates;
-import io.etcdagent.daemon.gates.StopGates;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.DiskSpaceGate;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.SnapshotGate;
+import io.etcdagent.daemon.decision.gates.StartGates;
+import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationGates;

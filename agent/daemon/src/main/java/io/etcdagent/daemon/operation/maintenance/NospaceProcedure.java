@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.operation.maintenance;
 
-import io.etcdagent.daemon.coordination.Keys;
-import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
@@ -18,7 +18,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
 
-/** The {@link Procedure} that creates a {@link NospaceOperation} for each request. */
+/** The {@link Procedure} that creates a {@link ClearAlarmOperation} for each request. */
 public final class NospaceProcedure implements Procedure {
 
     private final LocalEtcd localEtcd;
@@ -74,7 +74,7 @@ public final class NospaceProcedure implements Procedure {
 
     @Override
     public Operation create(OperationRun run) {
-        return new NospaceOperation(
+        return new ClearAlarmOperation(
                 run, localEtcd, observer, connections, lock, stopGates, verifyTimeout, etcd, storage, probeKey);
     }
 }

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.RemovalGates;
-import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.RemovalGates;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import java.io.IOException;

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.gates.StopGates.LockState;
-import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.decision.gates.StopGates.LockState;
+import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.OperationGates;

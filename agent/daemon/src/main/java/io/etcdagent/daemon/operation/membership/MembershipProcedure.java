@@ -1,19 +1,19 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.assessment.ConfiguredMember;
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.PhaseRules;
-import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.Coordination;
-import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ResumableProcedure;
-import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import java.util.Optional;

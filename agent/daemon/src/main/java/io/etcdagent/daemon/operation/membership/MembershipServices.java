@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;

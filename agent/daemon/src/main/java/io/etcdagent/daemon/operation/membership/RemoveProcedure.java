@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.RemovalGates;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.protocol.GateId;

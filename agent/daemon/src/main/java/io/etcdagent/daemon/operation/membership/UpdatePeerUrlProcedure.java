@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.gates.PeerUrlGates;
+import io.etcdagent.daemon.decision.gates.PeerUrlGates;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationCheckpoint;

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.FileSize;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnections;
-import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.KvHash;
-import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.KvHash;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.Optional;

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.data.SnapshotException;
-import io.etcdagent.daemon.data.SnapshotFile;
-import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
-import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
+import io.etcdagent.daemon.etcd.keyspace.SnapshotFile;
+import io.etcdagent.daemon.etcd.keyspace.SnapshotFile.VerifiedSnapshot;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
-import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.transfer.TransferProgress;

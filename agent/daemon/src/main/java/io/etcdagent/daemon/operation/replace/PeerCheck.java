@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.etcd.ClientTls;
-import io.etcdagent.daemon.etcd.EtcdHttp;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.Network;
-import io.etcdagent.daemon.etcd.PeerListener;
-import io.etcdagent.daemon.etcd.TlsFailure;
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.EtcdHttp;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.Network;
+import io.etcdagent.daemon.etcd.client.PeerListener;
+import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.time.Time;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.time.Deadline;
 import java.time.Duration;
 import java.util.function.Supplier;
 

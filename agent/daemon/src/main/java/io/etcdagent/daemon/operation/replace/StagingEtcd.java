@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.discovery.EtcdOutput;
-import io.etcdagent.daemon.discovery.EtcdSettings;
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.discovery.NextStart;
-import io.etcdagent.daemon.discovery.SourcedValue;
-import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
-import io.etcdagent.daemon.preflight.HostPreflight.NextStartReader;
-import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.unit.ProcessLauncher;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
+import io.etcdagent.daemon.decision.nextstart.HostPreflight.NextStartReader;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.EtcdOutput;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.systemd.ProcessLauncher;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.io.InputStream;

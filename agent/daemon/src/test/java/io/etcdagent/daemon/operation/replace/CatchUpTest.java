@@ -4,9 +4,9 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.testing.Observations;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;

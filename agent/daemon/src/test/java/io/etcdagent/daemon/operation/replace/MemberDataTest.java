@@ -6,11 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import io.etcdagent.daemon.data.SnapshotException;
-import io.etcdagent.daemon.gates.RecoverGates.DataState;
-import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FileTree;
 import java.io.IOException;

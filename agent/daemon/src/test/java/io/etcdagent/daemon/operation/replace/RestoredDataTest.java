@@ -5,12 +5,12 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.discovery.EtcdSettings;
-import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
-import io.etcdagent.daemon.unit.ProcessLauncher;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

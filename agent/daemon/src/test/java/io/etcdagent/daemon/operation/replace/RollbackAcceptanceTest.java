@@ -5,12 +5,12 @@ import static io.etcdagent.daemon.testing.ClusterFixture.member;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
-import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.protocol.GateView;

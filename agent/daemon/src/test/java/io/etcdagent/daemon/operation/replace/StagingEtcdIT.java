@@ -6,11 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.assessment.LocalData;
-import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
-import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
+import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.testing.TrustingLauncher;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.simulation.filesystem;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.host.files.AtomicFile;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;

@@ -1,0 +1,37 @@
+package io.etcdagent.daemon.config;
+
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.decision.assessment.RebuildRecord;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
+import io.etcdagent.daemon.operation.rollout.HostChecks;
+import io.etcdagent.daemon.operation.rollout.RolloutStore;
+import java.util.List;
+
+/** Lists every key that the agents read from etcd, with its format. Other keys under the prefix are never read. */
+public final class KeySpace {
+
+    private KeySpace() {}
+
+    public static List<Section> sections(Keys keys, Time time) {
+        return List.of(
+                new Section(keys.disruption(), DisruptionRecord.FORMAT::read),
+                new Section(keys.restartLockQueue(), RestartLock::validate),
+                new Section(keys.agents(), AgentRegistry.FORMAT::read),
+                new Section(keys.rollouts(), entry -> RolloutStore.validate(keys, entry)),
+                new Section(
+                        keys.highWaterMarks(),
+                        entry -> RollbackDetector.validate(keys.highWaterMarks(), entry, time.now())),
+                new Section(keys.hostChecks(), HostChecks.FORMAT::read),
+                new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
+                new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),
+                new Section(keys.backupClaim(), Backups.CLAIM_FORMAT::read),
+                new Section(keys.rebuild(), RebuildRecord.FORMAT::read));
+    }
+}

@@ -1,0 +1,76 @@
+package io.etcdagent.daemon.config;
+
+import io.etcdagent.protocol.OperationKind;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Decides when the agent must exit so that systemd restarts it. The TLS context and the components that
+ * replace the member's data are set up only at startup. The agent never restarts during an operation. Thread-safe.
+ */
+public final class SelfRestart {
+
+    /** Delays the exit so that the client that triggered the restart receives its response. */
+    private static final Duration EXIT_DELAY = Duration.ofMillis(500);
+
+    private static final String TLS_CHANGED = "etcd is now configured with different TLS files.";
+
+    private final ConfigTracker config;
+    private final BooleanSupplier canRestart;
+    private final CountDownLatch requested = new CountDownLatch(1);
+    private volatile @Nullable String reason;
+
+    /**
+     * Creates an instance.
+     *
+     * @param canRestart whether the agent runs under systemd and has no running operation
+     */
+    public SelfRestart(ConfigTracker config, BooleanSupplier canRestart) {
+        this.config = config;
+        this.canRestart = canRestart;
+    }
+
+    /** Requests a restart if the agent can no longer connect to a running etcd with its TLS files. */
+    public void checkConnectionSettings() {
+        if (config.hasTlsChanged()) {
+            request(TLS_CHANGED);
+        }
+    }
+
+    /**
+     * Requests a restart if the operation would otherwise use outdated settings.
+     *
+     * @return the reason, as a sentence, if the agent is about to restart
+     */
+    public Optional<String> checkBefore(OperationKind kind) {
+        boolean movesData = kind.createsNewMember() || kind == OperationKind.LEAVE;
+        if (movesData && config.hasMemberChanged()) {
+            request("etcd's settings changed after the agent started.");
+        } else {
+            checkConnectionSettings();
+        }
+        return pendingReason();
+    }
+
+    /** Returns the reason if a restart has been requested. */
+    public Optional<String> pendingReason() {
+        return Optional.ofNullable(reason);
+    }
+
+    private void request(String newReason) {
+        if (canRestart.getAsBoolean()) {
+            reason = newReason;
+            requested.countDown();
+        }
+    }
+
+    /** Blocks until the agent must exit, and returns the reason. */
+    public String await() throws InterruptedException {
+        requested.await();
+        Thread.sleep(EXIT_DELAY.toMillis());
+        return String.valueOf(reason);
+    }
+}

@@ -1,0 +1,86 @@
+package io.etcdagent.daemon.decision.advice;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
+
+/**
+ * Spells the commands that repair a member or a cluster. None of them contains the consent to a loss, which the
+ * operator has to type. Outside {@link RepairPlanner}, they are only for the sequel of an operation, such as the start
+ * after a stop, and for redirecting a request to the command that the operator meant.
+ */
+public final class Steps {
+
+    public static final NextStep START = new NextStep("To start the member", "etcd-agentctl start");
+    public static final NextStep RECOVER =
+            new NextStep("To replace the member (no data is deleted)", "etcd-agentctl recover");
+    public static final NextStep LEAVE = new NextStep("To retire this host", "etcd-agentctl leave").optional();
+    public static final NextStep CLEAR_ALARM = new NextStep("To clear the alarm", "etcd-agentctl alarms clear");
+    public static final NextStep ACCEPT_ROLLBACK = new NextStep(
+                    "To continue with the restored data", "etcd-agentctl accept-rollback")
+            .onlyIf(Condition.LOSS_ACCEPTED);
+
+    /** Matches loopback and wildcard addresses, which other hosts cannot use. */
+    private static final Pattern LOOPBACK_OR_WILDCARD =
+            Pattern.compile("localhost|127\\.0\\.0\\.1|0\\.0\\.0\\.0|\\[::1?]");
+
+    private Steps() {}
+
+    /** Returns the step that joins a host through one of the given voters. The list may be empty. */
+    public static NextStep join(List<Member> voters) {
+        String endpoint = voters.stream()
+                .flatMap(voter -> voter.clientUrls().stream())
+                .filter(url -> UrlHost.port(url) >= 0
+                        && !LOOPBACK_OR_WILDCARD.matcher(UrlHost.of(url)).matches())
+                .findFirst()
+                .map(url -> ShellWords.quote(url.toString()))
+                .orElse("ENDPOINT");
+        return new NextStep(
+                "To join " + (voters.isEmpty() ? "a" : "the") + " cluster", "etcd-agentctl join " + endpoint);
+    }
+
+    /** Returns the step that joins a host through an endpoint at which this agent has reached the cluster. */
+    public static NextStep join(URI endpoint) {
+        return new NextStep("To join the cluster", "etcd-agentctl join " + ShellWords.quote(endpoint.toString()));
+    }
+
+    /** Returns the step that joins a host in place of a member whose host is lost. */
+    public static NextStep replace(ClusterView cluster, Member member) {
+        return new NextStep(
+                        "To replace " + NextStep.sanitizeName(member.hostName()) + " if its host is permanently lost",
+                        join(cluster.servingVoters()).command() + " --replace "
+                                + member.id().hex())
+                .onlyIf(Condition.HOST_LOST);
+    }
+
+    /** Returns the step that removes a member that does not respond. */
+    public static NextStep remove(String purpose, MemberId member) {
+        return new NextStep(purpose, "etcd-agentctl remove " + member.hex());
+    }
+
+    /** Returns the step that rebuilds the cluster from a backup, or else from the member's own data. */
+    public static NextStep rebuild(String purpose, Optional<Path> backup) {
+        return new NextStep(
+                purpose,
+                "etcd-agentctl rebuild"
+                        + backup.map(file -> " --backup " + ShellWords.quote(file))
+                                .orElse(""));
+    }
+
+    /** Returns an etcdctl command with the endpoints and TLS files that it needs on the assessed host. */
+    static NextStep etcdctl(String purpose, Assessment state, String arguments) {
+        return new NextStep(
+                purpose, EtcdctlCommand.of(state.target(), state.host().config()) + " " + arguments);
+    }
+}

@@ -1,0 +1,137 @@
+package io.etcdagent.daemon.decision.assessment;
+
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The state of this host and its cluster. A value may be unknown, but never contradicts the evidence.
+ *
+ * @param cluster the cluster that this agent knows
+ * @param target the cluster that this host should be in: the successor once it has been observed, or else {@code
+ *     cluster}. The membership, the data and the unique writes are relative to it
+ * @param member this host's entry in the member list of {@code target}
+ * @param examined whether etcd's data and log were read
+ * @param remedy the manual fix for the most severe fault that has one
+ * @param disruption the disruption record of {@code target}
+ * @param refusingPeers the serving voters of {@code target} whose peer URLs refuse new connections; empty unless examined
+ * @param cause the diagnosis, as a sentence
+ * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
+ */
+public record Assessment(
+        Host host,
+        ClusterView cluster,
+        ClusterView target,
+        Optional<Member> member,
+        Membership membership,
+        Data data,
+        UniqueWrites uniqueWrites,
+        ProcessState process,
+        Intent intent,
+        boolean examined,
+        Optional<Remedy> remedy,
+        Optional<Disruption> disruption,
+        List<Member> refusingPeers,
+        String cause,
+        Optional<String> logLine) {
+
+    /**
+     * What is needed to spell commands for this host.
+     *
+     * @param config etcd's settings, if they are readable
+     * @param rebuildSource the local source that loses least; looked for only if there is no quorum
+     */
+    public record Host(NodeIdentity node, Optional<LocalMember> config, Optional<RebuildSource> rebuildSource) {}
+
+    public enum Membership {
+        LISTED,
+        /** An entry with this host's peer URL was added, but has never started. */
+        UNSTARTED,
+        /** A quorum, or a member with newer data, confirms that this host's member is no longer listed. */
+        REMOVED,
+        /** This host has left the cluster or never joined it, so nobody is waiting for it. */
+        NONE,
+        /** etcd's settings and the member list contradict each other. */
+        AMBIGUOUS,
+        UNKNOWN
+    }
+
+    public enum Data {
+        USABLE,
+        /** etcd's behavior or its log suggests a problem, which neither the disk nor the cluster confirms. */
+        SUSPECT,
+        ABSENT,
+        DAMAGED,
+        ROLLED_BACK,
+        OTHER_MEMBER,
+        OTHER_CLUSTER,
+        /** The start inhibitor is in place. */
+        START_BLOCKED,
+        UNKNOWN
+    }
+
+    public enum ProcessState {
+        /** The member serves in {@code cluster}. */
+        SERVING,
+        RUNNING,
+        CRASH_LOOP,
+        DOWN,
+        UNKNOWN
+    }
+
+    /** What the agent is doing with the unit, which determines the requests that it accepts. */
+    public enum Intent {
+        NONE,
+        /** An operation or its cleanup is running. No request is accepted. */
+        OPERATING,
+        /** Crash recovery starts etcd by itself. Only a replacement of the member is accepted. */
+        KEEP_RUNNING,
+        /** The member is under maintenance until an operator starts it. */
+        KEEP_STOPPED
+    }
+
+    /** The manual fix for a fault of the host, such as a wrong setting or a full disk. */
+    public record Remedy(List<NextStep> steps, Urgency urgency) {
+
+        public enum Urgency {
+            /** Nothing else helps before the fix, and the next assessment shows whether it has worked. */
+            BLOCKING,
+            /** Only another attempt shows whether the fix has worked, because the evidence is etcd's last exit. */
+            BEFORE_RETRY,
+            /** etcd works despite the fault. */
+            MINOR
+        }
+    }
+
+    public Quorum quorum() {
+        return cluster.quorum();
+    }
+
+    /** Returns whether this host provably cannot be a member with the data that it has. */
+    public boolean needsNewData() {
+        return (data != Data.USABLE && data != Data.SUSPECT && data != Data.UNKNOWN)
+                || membership == Membership.REMOVED
+                || membership == Membership.UNSTARTED;
+    }
+
+    /** Returns the members of the target cluster on other hosts. */
+    public List<Member> otherMembers() {
+        return target.members().map(MemberList::members).orElse(List.of()).stream()
+                .filter(other -> !other.equals(member.orElse(null)))
+                .toList();
+    }
+
+    /** Returns the difference between this host's listed and configured peer URLs, unless they may be aliases. */
+    public Optional<PeerUrlChange> peerUrlChange() {
+        return member.flatMap(entry -> host.config().flatMap(config -> PeerUrlChange.find(entry, config.settings())))
+                .filter(change -> !change.isPossibleAlias());
+    }
+}

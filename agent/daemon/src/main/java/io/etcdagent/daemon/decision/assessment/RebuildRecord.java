@@ -1,0 +1,34 @@
+package io.etcdagent.daemon.decision.assessment;
+
+import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.etcd.coordination.ValueFormat;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Describes the source of a rebuild. Stored in the new cluster, so that a joining node can determine whether its local
+ * data is newer.
+ *
+ * @param clusterId the hexadecimal ID of the new cluster, needed because a backup can carry the record into later
+ *     clusters
+ * @param revision the revision of the source before the bump
+ * @param index the last Raft index of the old cluster that the source covered, or 0 if the source came from another
+ *     cluster
+ * @param sourceClusterId the cluster from which the source came, or null if that is unknown or version 0.1.0 wrote the
+ *     record
+ */
+@Json
+public record RebuildRecord(
+        String clusterId,
+        long revision,
+        long index,
+        @Nullable String sourceClusterId) {
+
+    public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.strict(RebuildRecord.class, (record, name) -> {
+        require("clusterId", FieldRules.isHexId(record.clusterId()));
+        require("revision", record.revision() >= 0);
+        require("index", record.index() >= 0);
+    });
+}

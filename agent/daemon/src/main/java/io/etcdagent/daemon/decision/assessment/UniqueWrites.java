@@ -1,0 +1,153 @@
+package io.etcdagent.daemon.decision.assessment;
+
+import io.etcdagent.daemon.decision.assessment.DataContents.Database;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.datadir.wal.WalWrites;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.function.Predicate;
+import java.util.function.ToLongFunction;
+
+/** Whether the local data has acknowledged writes that a cluster lacks. Performs no I/O. */
+public record UniqueWrites(Level level, String evidence) {
+
+    public enum Level {
+        NONE,
+        POSSIBLE,
+        CERTAIN
+    }
+
+    public static final UniqueWrites NONE =
+            new UniqueWrites(Level.NONE, "This host has no writes that the cluster lacks.");
+
+    /**
+     * The serving cluster with which the data is compared.
+     *
+     * @param listsHost whether one of its started members has this host's peer URL
+     * @param reachedIndex the index that this agent has seen on another branch of that cluster's history, or 0
+     * @param revision its revision; read only if the local data belongs to another cluster
+     */
+    record Target(
+            ClusterView view,
+            boolean listsHost,
+            Optional<RebuildRecord> rebuild,
+            long reachedIndex,
+            OptionalLong revision) {
+
+        /** A member that does not serve may have diverged, so its position is not the cluster's. */
+        private long max(ToLongFunction<MemberStatus> position) {
+            return view.servingVoters().stream()
+                    .flatMap(voter -> view.status(voter.id()).stream())
+                    .mapToLong(position)
+                    .max()
+                    .orElse(0);
+        }
+    }
+
+    static UniqueWrites possible(String reason) {
+        return new UniqueWrites(Level.POSSIBLE, "This host may have writes that the cluster lacks: " + reason + ".");
+    }
+
+    private static UniqueWrites certain(String reason) {
+        return new UniqueWrites(Level.CERTAIN, "This host has writes that the cluster lacks: " + reason + ".");
+    }
+
+    static UniqueWrites of(DataContents data, HealthObservation host, Target target) {
+        ClusterView own = host.cluster();
+        if (data.owner().isUnreadable()) {
+            return possible("its WAL is unreadable");
+        }
+        if (data.owner().isAbsent()
+                && (own.clusterMismatch().isPresent()
+                        || own.localId().flatMap(own::status).isPresent())) {
+            return possible("etcd is running without its files");
+        }
+        boolean unused = data.database().filter(Database::unused).isPresent();
+        UniqueWrites result = NONE;
+        if (!unused) {
+            boolean stopped = host.unit().filter(unit -> unit.mainPid() == 0).isPresent();
+            result = data.owner().isForeignTo(target.view())
+                    ? compareWithSource(data, target)
+                    : compareLogs(data, stopped, target);
+        }
+        // Hosts that have started with etcd's defaults share a cluster ID, but no history.
+        boolean unrelated = unused && data.isStandalone();
+        return result.level == Level.NONE && !unrelated && target.reachedIndex() > target.max(MemberStatus::raftIndex)
+                ? possible("its own cluster had reached index " + target.reachedIndex())
+                : result;
+    }
+
+    /** Positions in two clusters are comparable only through the record of the rebuild that links them. */
+    private static UniqueWrites compareWithSource(DataContents data, Target target) {
+        String clusterId = data.owner().cluster().orElseThrow().hex();
+        RebuildRecord source = target.rebuild().orElse(null);
+        long revision = data.database().map(Database::revision).orElse(0L);
+        if (source == null || !clusterId.equals(source.sourceClusterId())) {
+            // A restore keeps the revision of its source, and reinstalled hosts start from 1.
+            return revision > target.revision().orElse(revision)
+                    ? certain("its data has revision " + revision + ", and the cluster only revision "
+                            + target.revision().getAsLong())
+                    : possible("its data belongs to cluster " + clusterId + ", and is not merged");
+        }
+        if (revision > source.revision()) {
+            return certain("its data (revision " + revision + ") is newer than the source of the rebuild (revision "
+                    + source.revision() + ")");
+        }
+        // Hosts that come back without their data bootstrap the old cluster ID again, and count from the beginning.
+        if (revision < source.revision() && data.log().map(WalWrites::lastIndex).orElse(0L) != source.index()) {
+            return possible("its data seems older than the source of the rebuild, but may have another history");
+        }
+        // The commit index is not synced, so entries beyond it may have been acknowledged too.
+        return data.log()
+                        .filter(log -> log.count(source.index(), log.lastIndex()) == 0)
+                        .isPresent()
+                ? NONE
+                : possible("its log may be newer than the source of the rebuild");
+    }
+
+    private static UniqueWrites compareLogs(DataContents data, boolean stopped, Target target) {
+        ClusterView cluster = target.view();
+        if (data.commitIndex() > target.max(MemberStatus::raftIndex)) {
+            String reason = "it has committed index " + data.commitIndex() + ", and the cluster only "
+                    + target.max(MemberStatus::raftIndex);
+            // A follower may lag, and a running member may have advanced since the cluster was observed.
+            return stopped && cluster.leaderCommitIndex().isPresent() ? certain(reason) : possible(reason);
+        }
+        if (cluster.mayLackLocalWrites()) {
+            return possible("the other members have lost acknowledged writes");
+        }
+        long term = target.max(MemberStatus::raftTerm);
+        long lastTerm = data.log().map(WalWrites::lastTerm).orElse(0L);
+        if (lastTerm > term) {
+            return possible("its log has entries of a later term");
+        }
+        List<Member> members = cluster.members().orElseThrow().members();
+        Predicate<MemberId> isStored =
+                id -> data.database().map(file -> file.members().contains(id)).orElse(true);
+        Optional<MemberId> owner = data.owner().member();
+        boolean listed = owner.map(id -> cluster.find(id).isPresent()).orElse(target.listsHost());
+        if (!listed && owner.filter(isStored.negate()).isPresent()) {
+            // A member that has applied its own removal shares the cluster's log up to that entry.
+            return NONE;
+        }
+        // --force-new-cluster keeps the cluster ID, removes all other members, and drops uncommitted entries
+        // (restartAsStandaloneNode in etcd 3.5). New writes soon hide that, so only the member lists still show it.
+        if (members.stream().map(Member::id).filter(isStored).count() < 2) {
+            return possible(
+                    data.isStandalone()
+                            ? "clients have used its etcd as a cluster of one"
+                            : "they have fewer than two members in common, as after --force-new-cluster");
+        }
+        // The other disks may have been rolled back unnoticed, but that always causes an election.
+        boolean unchanged = lastTerm == term
+                && members.stream().filter(Member::isStarted).map(Member::id).allMatch(isStored);
+        return listed || unchanged
+                ? NONE
+                : possible("its member was down when it was removed, and the others may have lost data since");
+    }
+}

@@ -1,0 +1,266 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Data;
+import io.etcdagent.daemon.decision.assessment.Assessment.Host;
+import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
+import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.diagnosis.Diagnosis.Match;
+import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.NextStep;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/** Derives the {@link Assessment} from the evidence and the failures that match it. Performs no I/O. */
+final class Assessor {
+
+    private final Evidence evidence;
+    private final List<Match> matches;
+    private final Context context;
+
+    private Assessor(Evidence evidence, List<Match> matches) {
+        this.evidence = evidence;
+        this.matches = matches;
+        this.context = evidence.context();
+    }
+
+    /**
+     * Returns the assessment.
+     *
+     * @param matches the failures, cause first
+     * @param examined whether the evidence includes etcd's data and log
+     */
+    static Assessment assess(Evidence evidence, List<Match> matches, boolean examined) {
+        Assessor assessor = new Assessor(evidence, matches);
+        Context context = evidence.context();
+        Data data = assessor.data();
+        Membership membership = assessor.membership(data);
+        return new Assessment(
+                new Host(evidence.node(), evidence.localConfig(), context.rebuildSource()),
+                evidence.cluster(),
+                context.target(),
+                assessor.member(),
+                membership,
+                data,
+                context.uniqueWrites(),
+                assessor.process(),
+                context.intent(),
+                examined,
+                assessor.remedy(membership),
+                context.disruption(),
+                context.refusingPeers(),
+                matches.isEmpty()
+                        ? evidence.notServing().message()
+                        : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): "
+                                + matches.get(0).describe(evidence),
+                matches.stream().findFirst().flatMap(Match::line));
+    }
+
+    private Optional<ConfiguredMember.Membership> lookUp() {
+        Optional<MemberList> list = context.target().members();
+        return evidence.localConfig()
+                .map(config ->
+                        new ConfiguredMember(config.settings().name().value(), config.peerUrls(), evidence.localId()))
+                .flatMap(configured -> list.map(configured.withFallbackId(list)::findIn));
+    }
+
+    private boolean isAmbiguous() {
+        return lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous;
+    }
+
+    /** The ID with which the member has responded takes precedence over the settings. */
+    private Optional<Member> member() {
+        return evidence.localId()
+                .flatMap(context.target()::find)
+                .or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry))
+                .or(this::findByClientUrl);
+    }
+
+    /** Finds the entry of a reinstalled host whose peer URL has changed. */
+    private Optional<Member> findByClientUrl() {
+        return evidence.localConfig()
+                .map(LocalMember::settings)
+                .flatMap(settings -> context.target().members().stream()
+                        .flatMap(list -> list.findByNameOrId(settings.name().value()).stream())
+                        .filter(member -> !context.target().isServing(member)
+                                && member.clientUrls()
+                                        .equals(settings.urls("advertise-client-urls")
+                                                .value()))
+                        .findFirst());
+    }
+
+    private Membership membership(Data data) {
+        if (evidence.cluster().replacementCluster().isPresent()) {
+            return Membership.LISTED;
+        }
+        if (isAmbiguous()) {
+            return Membership.AMBIGUOUS;
+        }
+        Optional<Member> member = member();
+        if (member.isPresent() && !member.get().isStarted()) {
+            return Membership.UNSTARTED;
+        }
+        if (member.isEmpty()
+                && (data == Data.START_BLOCKED || (evidence.localId().isEmpty() && lookUp().isPresent()))) {
+            return Membership.NONE;
+        }
+        // The agent's last known ID says nothing about data that has been replaced since.
+        boolean ownsData = member.isPresent()
+                && member.equals(evidence.disk().flatMap(disk -> disk.data().findOwner(context.target())));
+        if ((!ownsData
+                        && evidence.localId()
+                                .filter(context.target()::confirmsAbsenceOf)
+                                .isPresent())
+                || (member.isEmpty() && isListNewerThanData())
+                || (context.target().quorum() != Quorum.SERVING
+                        && evidence.disk().filter(DiskEvidence::removed).isPresent())) {
+            return Membership.REMOVED;
+        }
+        return member.isPresent() ? Membership.LISTED : Membership.UNKNOWN;
+    }
+
+    /** Without a quorum, a list that lacks this member shows a removal only if no member that could have sent it lags. */
+    private boolean isListNewerThanData() {
+        long listIndex = context.target()
+                .statuses()
+                .mapToLong(MemberStatus::raftIndex)
+                .min()
+                .orElse(0);
+        return evidence.localId().isPresent()
+                && evidence.disk()
+                        .flatMap(DiskEvidence::wal)
+                        .filter(wal -> wal.lastReplayedIndex() <= listIndex)
+                        .isPresent();
+    }
+
+    private Data data() {
+        PreflightReport preflight = context.preflight();
+        if (preflight.has(Kind.VOLUME_NOT_MOUNTED)) {
+            return Data.UNKNOWN;
+        }
+        if (preflight.has(Kind.START_BLOCKED)) {
+            return Data.START_BLOCKED;
+        }
+        if (DiskEvidence.clusterIdMismatch(evidence).isMet()
+                || evidence.disk()
+                        .filter(disk -> disk.data().isForeignTo(context.target()))
+                        .isPresent()) {
+            return Data.OTHER_CLUSTER;
+        }
+        ConditionResult present = DiskEvidence.dataPresent(evidence);
+        // A wrapper may keep the data of a serving member at a path that its settings do not show.
+        if (preflight.has(Kind.NO_DATA) || (present.isUnmet() && process() != ProcessState.SERVING)) {
+            return Data.ABSENT;
+        }
+        if ((preflight.has(Kind.WRONG_DATA) || preflight.has(Kind.CLUSTER_REPLACED))
+                && process() != ProcessState.SERVING) {
+            return evidence.cluster().successor().isEmpty()
+                            && DiskEvidence.memberIdMismatch(evidence).isMet()
+                    ? Data.OTHER_MEMBER
+                    : Data.OTHER_CLUSTER;
+        }
+        if (isAmbiguous() && evidence.inMemberList().isUnmet()) {
+            return Data.OTHER_MEMBER;
+        }
+        if (DiskEvidence.rolledBack(evidence).isMet()) {
+            return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
+        }
+        // In a restart loop, the log may be that of an invocation that has not exited yet.
+        boolean mayBeRemoved = evidence.cluster().members().isEmpty()
+                && evidence.observation()
+                        .unit()
+                        .filter(unit -> unit.isInRestartLoop() && unit.result().equals("success"))
+                        .isPresent();
+        Data withoutFinding = mayBeRemoved ? Data.SUSPECT : Data.USABLE;
+        return matches.stream()
+                .flatMap(match -> dataShownBy(match).stream())
+                .min(Comparator.comparing(data -> data == Data.SUSPECT))
+                .orElse(present.isMet() ? withoutFinding : Data.UNKNOWN);
+    }
+
+    private static Optional<Data> dataShownBy(Match match) {
+        Optional<Data> data = switch (match.failure().id()) {
+            case WIPED -> Optional.of(Data.ABSENT);
+            case ROLLED_BACK -> Optional.of(Data.ROLLED_BACK);
+            case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING, DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT ->
+                Optional.of(Data.DAMAGED);
+            case MEMBER_STALLED, CRASHED_LOADING_DATA, CORRUPT_AT_START, SUSPECTED_CORRUPT -> Optional.of(Data.SUSPECT);
+            // Any host that reaches the peer port can trigger the log line.
+            case MEMBER_ID_MISMATCH -> match.proven() ? Optional.of(Data.OTHER_MEMBER) : Optional.empty();
+            case REMOVED -> match.isConfirmed() ? Optional.empty() : Optional.of(Data.SUSPECT);
+            default -> Optional.empty();
+        };
+        return data.map(value -> match.isConfirmed() ? value : Data.SUSPECT);
+    }
+
+    private ProcessState process() {
+        ClusterView cluster = evidence.cluster();
+        // A learner answers without a quorum.
+        if (cluster.clusterMismatch().isEmpty()
+                && cluster.quorum() == Quorum.SERVING
+                && evidence.localMember().filter(cluster::isServing).isPresent()) {
+            return ProcessState.SERVING;
+        }
+        UnitState unit = evidence.observation().unit().orElse(null);
+        if (unit == null) {
+            return ProcessState.UNKNOWN;
+        }
+        if (unit.isAutoRestarting()) {
+            return ProcessState.CRASH_LOOP;
+        }
+        return unit.isDown() ? ProcessState.DOWN : ProcessState.RUNNING;
+    }
+
+    /** A fault that is not the cause counts only if it would also fail the next start, with whatever data. */
+    private Optional<Remedy> remedy(Membership membership) {
+        boolean settingsPending = context.preflight()
+                .peerSettings()
+                .filter(PreflightReport.PeerSettings::pending)
+                .isPresent();
+        if (settingsPending
+                && (evidence.cluster().successor().isPresent()
+                        || (membership == Membership.REMOVED && process() != ProcessState.SERVING))) {
+            // The agent uses the settings of a running etcd, and a replacement refuses outdated ones.
+            NextStep stop = new NextStep(
+                    "To let a new member use etcd's new peer URL",
+                    evidence.node().manualCommands().stop());
+            return Optional.of(new Remedy(List.of(stop), Urgency.BLOCKING));
+        }
+        return matches.stream()
+                .flatMap(match -> {
+                    Failure failure = match.failure();
+                    List<NextStep> steps = failure.advice().stream()
+                            .flatMap(advice -> advice.steps(evidence).stream())
+                            .map(evidence::expand)
+                            .toList();
+                    return steps.isEmpty() ? Stream.empty() : Stream.of(new Remedy(steps, urgency(match)));
+                })
+                .min(Comparator.comparing(Remedy::urgency));
+    }
+
+    private Urgency urgency(Match match) {
+        if (match.failure().retry()) {
+            return Urgency.BEFORE_RETRY;
+        }
+        boolean severe = match.failure().severity().compareTo(Severity.BLOCKING) <= 0;
+        // A stopped member is started even if the agent cannot query the others.
+        boolean measured =
+                match.proven() && (match.failure().severity() == Severity.FATAL || !evidence.isUnitInactive());
+        return severe && (measured || match.equals(matches.get(0))) ? Urgency.BLOCKING : Urgency.MINOR;
+    }
+}

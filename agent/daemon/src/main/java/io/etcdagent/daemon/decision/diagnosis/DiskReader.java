@@ -1,0 +1,278 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.backend.BoltCheck;
+import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.ShellWords;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.NotDirectoryException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.function.LongSupplier;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Inspects the local member's data directory and database file and, while etcd is down, its WAL. Run time and memory
+ * usage are bounded. Thread-safe.
+ */
+public final class DiskReader {
+
+    /**
+     * The timeout for reading the WAL and, separately, the database file. It allows for about 1 GB on a busy host, and
+     * both reads together stay within the 60 s timeout of etcd-agentctl.
+     */
+    private static final Duration READ_TIMEOUT = Duration.ofSeconds(25);
+
+    /** Matches TERM-INDEX.snap (server/etcdserver/api/snap/snapshotter.go). */
+    private static final Pattern SNAPSHOT_NAME = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
+
+    private final LockTable locks;
+    private final LongSupplier nanoClock;
+
+    // A diagnosis may be requested every few seconds, so results are cached until the files change.
+    private Map<Path, Map<String, Object>> cachedFingerprints = Map.of();
+    private @Nullable WalSummary cachedWal;
+    private @Nullable FileChange checkedDatabaseVersion;
+    private @Nullable String databaseCorruption;
+
+    public DiskReader(LockTable locks, LongSupplier nanoClock) {
+        this.locks = locks;
+        this.nanoClock = nanoClock;
+    }
+
+    /**
+     * Reads the member's data.
+     *
+     * @param checkDatabase whether to also check the database file, which can take as long as reading the WAL
+     */
+    DiskEvidence read(LocalMember member, boolean etcdDown, boolean checkDatabase) {
+        Path directory = member.settings().dataDirectory().value();
+        Path walDirectory = member.settings().walDirectory().value();
+        Path databaseFile = MemberFiles.databaseFile(directory);
+        Optional<WalSummary> wal = Optional.empty();
+        Optional<String> walError = Optional.empty();
+        if (etcdDown) {
+            try {
+                wal = Optional.of(readWal(MemberFiles.of(directory, member.walDirectory())));
+            } catch (NoSuchFileException ignored) {
+                // The directory listing below shows what is missing.
+            } catch (AccessDeniedException e) {
+                walError = Optional.of("permission denied on " + e.getFile() + ". Run: ls -ln "
+                        + ShellWords.quote(String.valueOf(e.getFile())));
+            } catch (IOException | UncheckedIOException e) {
+                walError = Optional.of(String.valueOf(e.getMessage()));
+            }
+        }
+        DirectoryState state = DirectoryState.NOT_EMPTY;
+        List<String> segments = List.of();
+        List<String> snapshots = List.of();
+        try {
+            if (listFiles(directory).isEmpty()) {
+                state = DirectoryState.EMPTY;
+            }
+            segments = listNames(walDirectory);
+            snapshots = listNames(MemberFiles.snapDirectory(directory));
+        } catch (NoSuchFileException | NotDirectoryException e) {
+            state = DirectoryState.MISSING;
+        } catch (IOException e) {
+            state = DirectoryState.UNREADABLE;
+        }
+        OptionalLong snapshotIndex = snapshots.stream()
+                .flatMap(name -> SNAPSHOT_NAME.matcher(name).results())
+                .mapToLong(match -> Long.parseUnsignedLong(match.group(1), 16))
+                .max();
+        LocalData data = LocalData.read(walDirectory);
+        return new DiskEvidence(
+                directory,
+                state,
+                walDirectory,
+                (int) segments.stream().filter(name -> name.endsWith(".wal")).count(),
+                snapshots.contains(String.valueOf(databaseFile.getFileName())),
+                snapshotIndex,
+                freeBytes(directory),
+                wal,
+                walError.map(reason -> "Cannot read the WAL: " + reason),
+                etcdDown && snapshotIndex.isPresent() ? readDatabaseIndex(databaseFile) : OptionalLong.empty(),
+                checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty(),
+                data,
+                etcdDown
+                        && data.member()
+                                .filter(owner -> isRemoved(owner, databaseFile))
+                                .isPresent(),
+                etcdDown && hasCorruptAlarm(databaseFile));
+    }
+
+    /**
+     * Returns the directories that change when the member's data is replaced or repaired, or its owner changes. Every
+     * failed start changes them too, so they prove nothing if a container runtime may start etcd without systemd.
+     */
+    static List<Path> dataFiles(LocalMember member) {
+        EtcdSettings settings = member.settings();
+        Path directory = settings.dataDirectory().value();
+        return settings.hasWrapper()
+                ? List.of()
+                : List.of(
+                        directory,
+                        directory.resolve("member"),
+                        settings.walDirectory().value());
+    }
+
+    /** Returns the last applied index, which is 0 for a missing or new file, or empty if the file is unreadable. */
+    private static OptionalLong readDatabaseIndex(Path file) {
+        try {
+            return OptionalLong.of(
+                    MvccStore.read(file, MvccStore::consistentIndex).value().orElse(0));
+        } catch (NoSuchFileException e) {
+            return OptionalLong.of(0);
+        } catch (IOException | CorruptionException e) {
+            return OptionalLong.empty();
+        }
+    }
+
+    private static boolean isRemoved(MemberId member, Path file) {
+        try {
+            return MvccStore.read(file, MvccStore::members).value().removed().contains(member.hex());
+        } catch (IOException | CorruptionException e) {
+            return false;
+        }
+    }
+
+    private static boolean hasCorruptAlarm(Path file) {
+        try {
+            return MvccStore.read(file, MvccStore::hasCorruptAlarm).value();
+        } catch (IOException | CorruptionException e) {
+            return false;
+        }
+    }
+
+    /** Runs the same check as {@code db check}. Returns empty if the file is intact or the check timed out. */
+    private synchronized Optional<String> findDatabaseCorruption(Path file) {
+        FileChange version = FileChange.latest(List.of(file)).orElse(null);
+        if (!Objects.equals(version, checkedDatabaseVersion)) {
+            try {
+                databaseCorruption = checkDatabase(file).orElse(null);
+            } catch (IOException | UncheckedIOException e) {
+                // Not cached, because a later check may finish. The diagnosis suggests db check, which has no timeout.
+                return Optional.empty();
+            }
+            checkedDatabaseVersion = version;
+        }
+        return Optional.ofNullable(databaseCorruption)
+                .map(corruption -> "The database check failed: " + corruption + ".");
+    }
+
+    private Optional<String> checkDatabase(Path file) throws IOException {
+        Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
+        try {
+            BoltCheck.CheckResult result = MvccStore.read(
+                            file,
+                            store -> store.check(() -> {
+                                if (deadline.isExpired()) {
+                                    throw new UncheckedIOException(new IOException("timed out"));
+                                }
+                            }))
+                    .value();
+            return result.corruptions().stream().findFirst().map(Object::toString);
+        } catch (CorruptionException e) {
+            return Optional.of(e.corruption().toString());
+        }
+    }
+
+    /**
+     * Reads the WAL. Fails if the files change during the read, because a partial write by etcd would look like
+     * corruption.
+     */
+    private synchronized WalSummary readWal(MemberFiles memberFiles) throws IOException {
+        Map<Path, Map<String, Object>> files = fingerprints(memberFiles);
+        if (cachedWal != null && files.equals(cachedFingerprints)) {
+            return cachedWal;
+        }
+        List<String> segments = MemberFiles.segments(memberFiles.wal());
+        Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
+        WalSummary summary = WalSummary.of(memberFiles, locks, () -> {
+            if (deadline.isExpired()) {
+                throw new IOException("timed out after " + READ_TIMEOUT.toSeconds()
+                        + " s. To read the entire WAL: etcd-agentctl wal summary --dir "
+                        + ShellWords.quote(memberFiles.wal()));
+            }
+        });
+        if (!fingerprints(memberFiles).equals(files)) {
+            throw new IOException("the files changed during the read. To retry: etcd-agentctl diagnose");
+        }
+        Path latestSegment = memberFiles.wal().resolve(segments.get(segments.size() - 1));
+        if (!locks.isUnlocked(latestSegment)) {
+            throw new IOException("another process may be using it. To find the process: fuser -v "
+                    + ShellWords.quote(latestSegment));
+        }
+        // Failures are not cached, because their cause may disappear without any change to the files.
+        cachedFingerprints = files;
+        cachedWal = summary;
+        return summary;
+    }
+
+    /**
+     * Returns attributes that change when a file is written or replaced, or its owner changes.
+     */
+    private static Map<Path, Map<String, Object>> fingerprints(MemberFiles memberFiles) throws IOException {
+        Map<Path, Map<String, Object>> fingerprints = new HashMap<>();
+        for (Path directory : List.of(memberFiles.wal(), memberFiles.snap())) {
+            for (Path file : listFiles(directory)) {
+                try {
+                    fingerprints.put(file, Files.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime"));
+                } catch (NoSuchFileException e) {
+                    // A link that is broken in the agent's sandbox may resolve for etcd, so the file is not missing.
+                    throw new IOException(file + " is a broken link or was just removed", e);
+                }
+            }
+        }
+        return fingerprints;
+    }
+
+    /** Returns the file names, or an empty list if the directory does not exist. Throws if it is unreadable. */
+    private static List<String> listNames(Path directory) throws IOException {
+        try {
+            return listFiles(directory).stream()
+                    .map(file -> String.valueOf(file.getFileName()))
+                    .toList();
+        } catch (NoSuchFileException | NotDirectoryException e) {
+            return List.of();
+        }
+    }
+
+    private static List<Path> listFiles(Path directory) throws IOException {
+        try (Stream<Path> files = Files.list(directory)) {
+            return files.toList();
+        } catch (UncheckedIOException e) {
+            throw new IOException(e);
+        }
+    }
+
+    private static OptionalLong freeBytes(Path directory) {
+        try {
+            return OptionalLong.of(Files.getFileStore(directory).getUsableSpace());
+        } catch (IOException e) {
+            return OptionalLong.empty();
+        }
+    }
+}

@@ -1,0 +1,103 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.etcd.settings.EtcdOutput;
+import io.etcdagent.daemon.host.systemd.LogLine;
+import java.util.List;
+import java.util.function.Predicate;
+import java.util.regex.Pattern;
+
+/**
+ * etcd's log, with terminal control characters and the values of settings removed. The lines contain untrusted input
+ * such as keys.
+ *
+ * @param current the last lines of the latest invocation, oldest first
+ * @param previous the lines of the previous invocation if systemd has just restarted etcd automatically
+ */
+record EtcdLog(List<LogLine> current, List<LogLine> previous) {
+
+    /** Control, format, private-use and unassigned characters, and surrogate pairs, which truncation could split. */
+    private static final Pattern UNSAFE_CHARACTERS = Pattern.compile("[\\p{C}\\x{10000}-\\x{10FFFF}]");
+
+    private static final Pattern WHITESPACE = Pattern.compile("[\\t\\p{Zl}\\p{Zp}]");
+
+    /** Matches the stack trace of a Go panic. */
+    private static final Pattern STACK_TRACE =
+            Pattern.compile("^goroutine \\d+ \\[|^created by |^\\s*\\S+\\.go:\\d+(?: \\+0x[0-9a-f]+)?$"
+                    + "|^[\\w./*()-]+\\((?:0x|\\{|\\.\\.\\.|\\)|[0-9a-fx?, ]+\\)).*$");
+
+    /** The message that systemd logs when it restarts a unit automatically (src/core/service.c). */
+    private static final Pattern AUTO_RESTART = Pattern.compile(
+            "\\S+\\.service: (?:Scheduled restart job, |Service hold-off time over, scheduling restart)");
+
+    /** Large enough to include the error that precedes etcd's usage text. */
+    private static final int MAX_TAIL_LINES = 20;
+
+    private static final int MAX_LINE_LENGTH = 400;
+    private static final int LEADING_CONTEXT = 100;
+
+    /** Parses lines as they were read from the journal or from a log file. */
+    static List<LogLine> parse(List<String> lines) {
+        return LogLine.dropContinuations(lines).stream()
+                .map(line -> LogLine.parse(sanitize(line)))
+                .toList();
+    }
+
+    private static String sanitize(String line) {
+        return UNSAFE_CHARACTERS
+                .matcher(WHITESPACE.matcher(EtcdOutput.redactSettings(line)).replaceAll(" "))
+                .replaceAll("?");
+    }
+
+    /**
+     * Returns the invocation that explains the failure. This is the previous invocation if the current invocation may
+     * still fail in the same way.
+     */
+    InvocationLog relevantInvocation() {
+        return InvocationLog.fromLatest(isPreviousRelevant() ? previous : current);
+    }
+
+    /** Returns whether the current invocation has neither exited nor reached a later stage than the previous one. */
+    boolean isPreviousRelevant() {
+        InvocationLog currentInvocation = InvocationLog.fromLatest(current);
+        InvocationLog previousInvocation = InvocationLog.fromLatest(previous);
+        return !previous.isEmpty()
+                && currentInvocation.exitLine().isEmpty()
+                && (currentInvocation.stage().compareTo(previousInvocation.stage()) <= 0
+                        || previousInvocation.stage() == InvocationLog.Stage.UNKNOWN);
+    }
+
+    static boolean isStackTrace(LogLine line) {
+        return STACK_TRACE.matcher(line.text()).lookingAt();
+    }
+
+    /**
+     * Returns the last lines without stack traces. Falls back to the previous invocation if the current one is empty.
+     */
+    List<String> tail() {
+        List<String> lines = (current.isEmpty() ? previous : current)
+                .stream()
+                        .filter(line -> !line.text().isBlank() && !isStackTrace(line))
+                        .map(line -> truncate(line.text(), 0, 0))
+                        .toList();
+        return lines.subList(Math.max(0, lines.size() - MAX_TAIL_LINES), lines.size());
+    }
+
+    /** Truncates a long line, keeping the end of the range {@code [from, to)} and, if possible, its start. */
+    static String truncate(String line, int from, int to) {
+        if (line.length() <= MAX_LINE_LENGTH) {
+            return line;
+        }
+        int preferredStart = Math.max(from - LEADING_CONTEXT, to - MAX_LINE_LENGTH);
+        int start = Math.max(0, Math.min(preferredStart, line.length() - MAX_LINE_LENGTH));
+        int end = start + MAX_LINE_LENGTH;
+        return (start > 0 ? "…" : "") + line.substring(start, end) + (end < line.length() ? "…" : "");
+    }
+
+    /** Returns the lines between the last two automatic restarts, or an empty list if there was no restart. */
+    static List<LogLine> previousInvocationLines(List<LogLine> lines) {
+        Predicate<LogLine> isRestart = line -> AUTO_RESTART.matcher(line.text()).lookingAt();
+        List<LogLine> beforeLastRestart = lines.subList(0, Math.max(0, InvocationLog.lastIndexOf(isRestart, lines)));
+        return beforeLastRestart.subList(
+                InvocationLog.lastIndexOf(isRestart, beforeLastRestart) + 1, beforeLastRestart.size());
+    }
+}

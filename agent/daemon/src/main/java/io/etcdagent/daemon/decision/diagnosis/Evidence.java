@@ -1,0 +1,496 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector.Marks;
+import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+
+/**
+ * The input of a diagnosis, and the conditions that depend on the unit and the cluster. Performs no I/O.
+ *
+ * @param localConfig etcd's settings; empty if they are unavailable
+ * @param disk the member's data; empty if its location is unknown
+ * @param change a file change after etcd exited, which invalidates the log as evidence
+ * @param lastOperation the latest operation of this agent
+ * @param highWaterMarks the log position that each observed member is known to have reached
+ * @param skippedChecks the checks that could not be performed, each with the reason
+ */
+record Evidence(
+        NodeIdentity node,
+        HealthObservation observation,
+        Optional<LocalMember> localConfig,
+        Optional<DiskEvidence> disk,
+        EtcdLog log,
+        Optional<FileChange> change,
+        Optional<LastOperation> lastOperation,
+        Context context,
+        Marks highWaterMarks,
+        List<String> skippedChecks) {
+
+    private static final Pattern ID_MISMATCH =
+            Pattern.compile("streaming request ignored \\(ID mismatch|ignored streaming request; ID mism");
+
+    /** How long a member may take to catch up after its start before it is considered stalled. */
+    private static final Duration CATCH_UP_TIMEOUT = Duration.ofMinutes(1);
+
+    /** A three-valued predicate on the evidence. */
+    @FunctionalInterface
+    interface Condition {
+        ConditionResult evaluate(Evidence evidence);
+    }
+
+    /** The result of a condition, with a sentence that describes the observation. */
+    record ConditionResult(Status status, String message) {
+        enum Status {
+            MET,
+            UNMET,
+            UNKNOWN
+        }
+
+        static ConditionResult of(boolean met, String message) {
+            return new ConditionResult(met ? Status.MET : Status.UNMET, message);
+        }
+
+        static ConditionResult met(String message) {
+            return of(true, message);
+        }
+
+        static ConditionResult unmet(String message) {
+            return of(false, message);
+        }
+
+        static ConditionResult unknown(String message) {
+            return new ConditionResult(Status.UNKNOWN, message);
+        }
+
+        /** Returns MET if there is a message. Otherwise returns UNKNOWN, because a lack of evidence is inconclusive. */
+        static ConditionResult metIfPresent(Optional<String> message) {
+            return message.map(ConditionResult::met).orElseGet(() -> unknown("No evidence was found."));
+        }
+
+        boolean isMet() {
+            return status == Status.MET;
+        }
+
+        boolean isUnmet() {
+            return status == Status.UNMET;
+        }
+    }
+
+    static Condition not(Condition condition) {
+        return evidence -> {
+            ConditionResult result = condition.evaluate(evidence);
+            return result.status() == ConditionResult.Status.UNKNOWN
+                    ? result
+                    : ConditionResult.of(result.isUnmet(), result.message());
+        };
+    }
+
+    /** Returns the part of etcd's log that is still valid as evidence. */
+    InvocationLog invocationLog() {
+        return change.isPresent() ? new InvocationLog(List.of()) : log.relevantInvocation();
+    }
+
+    ClusterView cluster() {
+        return observation.cluster();
+    }
+
+    ClusterView target() {
+        return context.target();
+    }
+
+    List<Member> members() {
+        return cluster().members().map(MemberList::members).orElse(List.of());
+    }
+
+    /**
+     * Returns the ID that the local member reported. If it has never responded, falls back to the member with the local
+     * peer URL, and then to the owner of the WAL if the WAL belongs to this cluster.
+     */
+    Optional<MemberId> localId() {
+        return cluster()
+                .localId()
+                .or(() -> findMemberAtLocalPeerUrl().map(Member::id))
+                .or(() -> disk.flatMap(diskEvidence -> diskEvidence.walOwner(cluster())));
+    }
+
+    private Optional<Member> findMemberAtLocalPeerUrl() {
+        return members().stream().filter(this::hasLocalPeerUrl).findFirst();
+    }
+
+    boolean hasLocalPeerUrl(Member member) {
+        List<URI> localUrls = localConfig.map(LocalMember::peerUrls).orElse(List.of());
+        return member.peerUrls().stream().anyMatch(localUrls::contains);
+    }
+
+    boolean isLocal(Member member) {
+        return isLocal(member.id());
+    }
+
+    boolean isLocal(MemberId id) {
+        return id.equals(localId().orElse(null));
+    }
+
+    Optional<Member> localMember() {
+        return members().stream().filter(this::isLocal).findFirst();
+    }
+
+    /** Returns the local member's name and ID, or whichever of them is available. */
+    String localLabel() {
+        return localId()
+                .map(cluster()::label)
+                .or(() -> localConfig.map(config -> config.settings().name().value()))
+                .orElse("the local member");
+    }
+
+    /** Replaces the placeholders in a catalog text with the values for this node. Paths are shell-quoted. */
+    String expand(String template) {
+        Path data = disk.map(DiskEvidence::directory).orElse(Path.of("DATA_DIR"));
+        return template.replace("{member}", localLabel())
+                .replace("{unit}", node.unitName())
+                .replace("{quoted-unit}", ShellWords.quote(node.unitName()))
+                .replace("{data}", ShellWords.quote(data))
+                .replace("{database}", ShellWords.quote(MemberFiles.databaseFile(data)))
+                .replace("{etcdctl}", EtcdctlCommand.of(cluster(), localConfig))
+                .replace("{status}", node.manualCommands().status())
+                .replace("{stop}", node.manualCommands().stop())
+                .replace("{log}", node.manualCommands().log())
+                .replace("{settings}", node.manualCommands().settings());
+    }
+
+    NextStep expand(NextStep step) {
+        String command = step.command();
+        return new NextStep(
+                expand(step.purpose()), command == null ? null : expand(command), step.target(), step.condition());
+    }
+
+    /** The default precondition. Log lines are ignored while the member is healthy. */
+    ConditionResult notServing() {
+        if (isUnitInactive()) {
+            return ConditionResult.met(describeUnit());
+        }
+        Optional<Member> local = localMember();
+        if (local.isEmpty()) {
+            return observation.unit().isEmpty()
+                    ? ConditionResult.unknown("Cannot check the unit or the member.")
+                    : ConditionResult.met(localLabel() + " has not responded as a member of this cluster.");
+        }
+        return cluster()
+                .unhealthyReason(local.get())
+                .map(reason -> ConditionResult.met(reason + "."))
+                .orElseGet(() -> ConditionResult.unmet(localLabel() + " serves linearizable reads."));
+    }
+
+    /** Met if {@code describer} returns a sentence for at least one member. */
+    private ConditionResult anyMember(Function<Member, Optional<String>> describer, String noMatchMessage) {
+        String descriptions = members().stream()
+                .flatMap(member -> describer.apply(member).stream())
+                .collect(Collectors.joining(". "));
+        if (cluster().members().isEmpty()) {
+            return ConditionResult.unknown("No member list is available.");
+        }
+        return descriptions.isEmpty() ? ConditionResult.unmet(noMatchMessage) : ConditionResult.met(descriptions + ".");
+    }
+
+    ConditionResult otherMemberNotServing() {
+        return anyMember(
+                member -> isLocal(member) ? Optional.empty() : cluster().unhealthyReason(member),
+                "All other members are healthy.");
+    }
+
+    /**
+     * The precondition for log lines about rejected connections. Such lines may be old, and they cannot explain a
+     * member that is down.
+     */
+    ConditionResult anyRunningMemberNotServing() {
+        ConditionResult result = anyMember(
+                member -> isDead(member) ? Optional.empty() : cluster().unhealthyReason(member),
+                "All running members are healthy.");
+        return localMember().isEmpty() && !result.isMet() ? notServing() : result;
+    }
+
+    /** The precondition for ID mismatches, which cannot apply to a member that responded with the expected IDs. */
+    ConditionResult anyMemberUnidentified() {
+        ConditionResult result = anyMember(
+                member -> isDead(member) || cluster().statusByMember().containsKey(member)
+                        ? Optional.empty()
+                        : cluster().unhealthyReason(member),
+                "All running members have the expected IDs.");
+        boolean localUnidentified =
+                localMember().isEmpty() || ExitEvidence.exitLine(this).isPresent();
+        return localUnidentified && !result.isMet() ? notServing() : result;
+    }
+
+    private boolean isDead(Member member) {
+        return cluster().liveness(member) == Liveness.DEAD;
+    }
+
+    /**
+     * Met if no voter is serving. Used as an exclusion, because without a quorum etcd continuously logs secondary
+     * errors and its alarms are unreadable.
+     */
+    ConditionResult noServingVoter() {
+        return ConditionResult.of(
+                cluster().members().isPresent() && cluster().servingVoters().isEmpty(), "No voter is serving.");
+    }
+
+    ConditionResult unstartedMember() {
+        return anyMember(
+                member -> member.isStarted()
+                        ? Optional.empty()
+                        : Optional.of("Member " + member.id().hex() + " at " + member.peerUrls()
+                                + " was added but never started"),
+                "All listed members have started.");
+    }
+
+    /** Unknown unless a quorum confirms the member list, because a stale list does not show removals. */
+    ConditionResult inMemberList() {
+        Optional<MemberId> id = localId();
+        if (id.isEmpty() || cluster().members().isEmpty()) {
+            return ConditionResult.unknown("The member ID or the member list is unavailable.");
+        }
+        if (cluster().isListStale()) {
+            return ConditionResult.unknown("The member list is not confirmed by a quorum.");
+        }
+        String successor = findMemberAtLocalPeerUrl()
+                .map(member -> " " + member.label() + " is listed with the local peer URL.")
+                .orElse("");
+        return localMember().isPresent()
+                ? ConditionResult.met(localLabel() + " is in the current member list.")
+                : ConditionResult.unmet("Member " + id.get().hex() + " is not in the current member list." + successor);
+    }
+
+    /**
+     * Met if the member has run before and therefore must have data. Does not require a quorum. Unmet while an
+     * unstarted member has the local peer URL.
+     */
+    ConditionResult previouslyJoined() {
+        if (localId().isEmpty()) {
+            return ConditionResult.unknown("This agent has never observed the member.");
+        }
+        boolean joining =
+                findMemberAtLocalPeerUrl().map(member -> !member.isStarted()).orElse(false);
+        return joining
+                ? ConditionResult.unmet("This node was added to the cluster but has not joined yet.")
+                : ConditionResult.met(localLabel() + " previously joined this cluster.");
+    }
+
+    /**
+     * Met if etcd has been running for longer than {@link #CATCH_UP_TIMEOUT}, and either has not become ready or fails
+     * to serve although it follows a leader. A ready member that does not respond may just be rejecting this agent's
+     * requests.
+     */
+    ConditionResult stalled() {
+        UnitState unit = observation.unit().orElse(null);
+        Member member = localMember().orElse(null);
+        if (unit == null
+                || member == null
+                || unit.mainPid() == 0
+                || unit.since().isEmpty()) {
+            return ConditionResult.unknown("The member is not known to be running.");
+        }
+        boolean overdue = unit.since().get().plus(CATCH_UP_TIMEOUT).isBefore(observation.observedAt());
+        boolean behind = cluster()
+                .status(member.id())
+                .map(status -> !status.leader().isNone())
+                .orElseGet(() -> unit.activeState() == ActiveState.ACTIVATING
+                        && invocationLog().stage() != InvocationLog.Stage.LOADING_DATA);
+        return ConditionResult.metIfPresent(cluster()
+                .unavailableReason(member)
+                .filter(reason -> overdue && behind)
+                .map(reason -> reason + "."));
+    }
+
+    ConditionResult quorumWithoutMember() {
+        List<Member> servingVoters = cluster().servingVoters();
+        return servingVoters.isEmpty() || cluster().isListStale()
+                ? ConditionResult.unmet("The member list is not confirmed by a quorum.")
+                : ConditionResult.met(Member.labels(servingVoters)
+                        + " form the quorum of cluster "
+                        + cluster().members().orElseThrow().clusterId().hex() + ".");
+    }
+
+    ConditionResult noQuorum() {
+        Quorum quorum = cluster().quorum();
+        if (quorum == Quorum.SERVING || quorum == Quorum.UNKNOWN) {
+            return ConditionResult.unmet(quorum.describe());
+        }
+        MemberList list = cluster().members().orElseThrow();
+        return ConditionResult.met("A quorum requires " + list.quorum() + " of "
+                + list.voters().size() + " voters. " + describeVoters(list));
+    }
+
+    /** Without a member list, only an etcd that is running shows that the agent's settings are the obstacle. */
+    ConditionResult quorumUnknown() {
+        return ConditionResult.of(
+                cluster().quorum() == Quorum.UNKNOWN && (cluster().members().isPresent() || !isUnitInactive()),
+                cluster()
+                        .members()
+                        .map(this::describeVoters)
+                        .orElseGet(() -> "No member list is available: "
+                                + cluster().alarmsFailure().orElse("unknown error") + "."));
+    }
+
+    private String describeVoters(MemberList list) {
+        return list.voters().stream().map(this::describeVoter).collect(Collectors.joining(". ")) + ".";
+    }
+
+    private String describeVoter(Member voter) {
+        String state = cluster().unavailableReason(voter).orElse(voter.label() + " is serving");
+        return switch (cluster().liveness(voter)) {
+            case DEAD -> voter.label() + " is down";
+            case ALIVE -> state + " (etcd is running)";
+            case UNKNOWN -> state + " (etcd may be running)";
+        };
+    }
+
+    static Condition alarmActive(String kind) {
+        return evidence -> {
+            // Before 3.6, etcd raises CORRUPT with member ID 0.
+            String affectedMembers = evidence.cluster().alarms().stream()
+                    .filter(alarm -> alarm.kind().equals(kind))
+                    .map(alarm -> alarm.member().isNone()
+                            ? "an unspecified member (etcd does not report which member differs)"
+                            : evidence.cluster().label(alarm.member()))
+                    .collect(Collectors.joining(", "));
+            if (!affectedMembers.isEmpty()) {
+                return ConditionResult.met("The " + kind + " alarm is active for " + affectedMembers + ".");
+            }
+            return evidence.cluster()
+                    .alarmsFailure()
+                    .map(reason -> ConditionResult.unknown("Cannot read the alarms: " + reason + "."))
+                    .orElseGet(() -> ConditionResult.unmet("The " + kind + " alarm is not active."));
+        };
+    }
+
+    /** Met if peers expected a different member ID, which means that etcd may have run with another member's data. */
+    ConditionResult peersExpectAnotherId() {
+        // Any host that can reach the peer port can trigger this log line.
+        boolean ownsWal = disk.flatMap(data -> data.walOwner(cluster()))
+                .filter(this::isLocal)
+                .isPresent();
+        return !ownsWal && invocationLog().contains(ID_MISMATCH)
+                ? ConditionResult.met("Peers expected a different member ID.")
+                : ConditionResult.unmet("No peer expected a different member ID.");
+    }
+
+    ConditionResult certificateInvalid() {
+        Instant now = observation.observedAt();
+        return ConditionResult.metIfPresent(localConfig
+                .flatMap(LocalMember::serverCertificate)
+                .flatMap(certificate -> certificate
+                        .first()
+                        .filter(info -> now.isBefore(info.notBefore()) || now.isAfter(info.notAfter()))
+                        .map(info -> certificate.file() + " is valid from " + info.notBefore() + " to "
+                                + info.notAfter() + "; the current time is " + now + ".")));
+    }
+
+    /** Returns whether the unit is known not to be active. */
+    boolean isUnitInactive() {
+        return observation.unit().map(state -> !state.isActive()).orElse(false);
+    }
+
+    /** Describes the state of the unit in a sentence. */
+    String describeUnit() {
+        UnitState state = observation.unit().orElse(null);
+        if (state == null) {
+            return "Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage() + ".";
+        }
+        String restarts =
+                state.describeRestarts().map(description -> "; " + description).orElse("");
+        return state.describe(node.unitName()) + restarts + ".";
+    }
+
+    private ConditionResult evaluateUnit(Predicate<UnitState> predicate) {
+        return observation
+                .unit()
+                .map(state -> ConditionResult.of(predicate.test(state), describeUnit()))
+                .orElseGet(() -> ConditionResult.unknown(describeUnit()));
+    }
+
+    ConditionResult unitStopped() {
+        return evaluateUnit(state ->
+                state.activeState() == ActiveState.INACTIVE && state.result().equals("success"));
+    }
+
+    ConditionResult unitKilled() {
+        return evaluateUnit(state -> !state.isActive()
+                && (state.result().equals("oom-kill") || (state.result().equals("signal") && state.exitStatus() == 9)));
+    }
+
+    /** Met if the unit is down with the given systemd {@code Result}. */
+    static Condition unitResult(String result) {
+        return evidence -> evidence.evaluateUnit(
+                state -> !state.isActive() && state.result().equals(result));
+    }
+
+    /** Met if reading the unit's state failed with one of the given kinds of error. */
+    static Condition unitFailure(UnitException.Kind... kinds) {
+        return evidence -> ConditionResult.metIfPresent(evidence.observation()
+                .unitFailure()
+                .filter(e -> List.of(kinds).contains(e.kind()))
+                .map(e -> e.getMessage() + "."));
+    }
+
+    ConditionResult stoppedForMaintenance() {
+        return lastOperation
+                .filter(LastOperation::isKeepingMemberDown)
+                .map(operation -> ConditionResult.met("The operation ID is " + operation.operationId() + "."))
+                .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
+    }
+
+    /**
+     * Met if systemd could not set up the execution environment. etcd then logs nothing, and the unit exits with a
+     * status of 200 or higher (systemd.exec(5), "Process Exit Codes").
+     */
+    ConditionResult unitSetupFailed() {
+        return ConditionResult.metIfPresent(observation
+                .unit()
+                .filter(state -> !state.isActive() && state.result().equals("exit-code"))
+                .map(UnitState::exitStatus)
+                .filter(status -> status >= 200 && status < 250)
+                .map(status -> "systemd could not set up " + node.unitName() + " (status " + status + "). "
+                        + explainSetupStatus(status)));
+    }
+
+    private String explainSetupStatus(int status) {
+        return switch (status) {
+            case 200 ->
+                "WorkingDirectory= does not exist or is not accessible to the unit's user."
+                        + localConfig
+                                .map(config ->
+                                        ShellWords.quote(config.settings().workingDirectory()))
+                                .map(path -> " To create it for that user: mkdir " + path + " && chown -h USER " + path)
+                                .orElse("");
+            case 203 -> "The program in ExecStart= does not exist or is not executable by the unit's user.";
+            case 209 -> "StandardOutput= cannot be opened.";
+            case 216 -> "A group in Group= or SupplementaryGroups= does not exist.";
+            case 217 -> "The user in User= does not exist.";
+            default -> "systemctl status shows the failed step next to the exit status.";
+        };
+    }
+}

@@ -1,0 +1,756 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import static io.etcdagent.daemon.decision.diagnosis.Evidence.alarmActive;
+import static io.etcdagent.daemon.decision.diagnosis.Evidence.not;
+import static io.etcdagent.daemon.decision.diagnosis.Evidence.unitFailure;
+import static io.etcdagent.daemon.decision.diagnosis.Evidence.unitResult;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Kind.DATA;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Kind.EXIT;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Kind.FALLBACK;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Kind.SYMPTOM;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Kind.UNIT_STATE;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.BLOCKING;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.DEGRADED;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.FATAL;
+import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.HINT;
+import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMENDED;
+import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
+import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
+
+import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.TlsAdvice;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Scope;
+import io.etcdagent.protocol.ShellWords;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * The etcd failures that need specific advice. Any other exit is classified by the startup stage that etcd reached (see
+ * {@link InvocationLog}), so an error needs no entry if quoting its log line is sufficient. {@link Failure} documents
+ * the parts of an entry. The test resource {@code log-samples.txt} contains matching lines from each etcd version.
+ *
+ * <p>The order matters: a log line belongs to the first entry that matches it, and the first of several equally severe
+ * failures is reported as the cause.
+ */
+final class FailureCatalog {
+
+    private static final String DO_NOT_FORCE =
+            "Do not keep restarting etcd, and do not use --force-new-cluster, which would create a separate cluster.";
+    private static final String DO_NOT_WIPE =
+            "Do not delete anything under {data}: the member would rejoin with an ID that has already voted.";
+    private static final String DO_NOT_MODIFY_DATA = "Do not modify {data}: the data is not the cause.";
+    private static final String DO_NOT_REPLACE_FOR_SETTINGS =
+            "Do not wipe or replace the member: its settings are the cause.";
+    private static final String DO_NOT_REPLACE_INTACT_DATA =
+            "Do not wipe or replace the member: its data is not the cause.";
+
+    private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members to work around this.";
+    private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
+    private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
+    private static final String DO_NOT_ADD_AGAIN = "Do not add the member again.";
+    private static final NextStep CHECK_DISK =
+            new NextStep("Check the kernel log for disk errors", "dmesg -T | tail -50");
+
+    static final List<Failure> ALL = List.of(
+            // The unit
+            failure(DiagnosisId.STOPPED_FOR_MAINTENANCE, FATAL)
+                    .kind(UNIT_STATE)
+                    .provenBy(Evidence::stoppedForMaintenance)
+                    .describe("{member} was stopped for maintenance by this agent.")
+                    .explain("The member stays down until an operator starts it.")
+                    .build(
+                            "Do not start {unit} with systemctl, because the disruption record would remain.",
+                            NOT_RECOMMENDED),
+            failure(DiagnosisId.UNIT_MASKED, FATAL)
+                    .provenBy(unitFailure(UnitException.Kind.MASKED))
+                    .describe("{unit} is masked and cannot be started.")
+                    .nextStep("Find out why it was masked, then run", "systemctl unmask {quoted-unit}")
+                    .build("Do not unmask the unit while maintenance on its data is in progress.", NOT_RECOMMENDED),
+            failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
+                    .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
+                    .describe("systemd cannot find or load {unit}.")
+                    .nextStep("Check the unit", "systemctl status {quoted-unit}")
+                    .manualStep(
+                            "If etcd runs in another unit, set ETCD_AGENT_UNIT in /etc/default/etcd-agent and restart etcd-agent.")
+                    .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
+            // Precedes the failures whose advice is to start etcd, because this member must not be started.
+            failure(DiagnosisId.WIPED, FATAL)
+                    .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
+                    .logPatterns("member [0-9a-f]+ has already been bootstrapped")
+                    .preconditions(
+                            Evidence::notServing, DiskEvidence::noRaftHistory, not(Evidence::peersExpectAnotherId))
+                    .provenBy(Evidence::notServing, not(DiskEvidence::dataPresent), Evidence::previouslyJoined)
+                    .unless(ExitEvidence::needsDataDirectorySetting)
+                    .describe("The data of {member} is missing.")
+                    .explain(
+                            "The data directory was emptied, its volume is not mounted, or the settings point to another path.")
+                    .build(
+                            "Do not start etcd: without its data, it could bootstrap an empty cluster or vote twice.",
+                            RECOMMENDED),
+            failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
+                    .provenBy(Evidence::unitSetupFailed)
+                    .describe("systemd could not execute etcd, so there is no etcd log.")
+                    .nextStep(
+                            "Correct the setting, or create the missing path, user or group",
+                            "systemctl cat {quoted-unit}")
+                    .nextStep("Reload the unit", "systemctl daemon-reload")
+                    .thenRetry()
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+            failure(DiagnosisId.KILLED, BLOCKING)
+                    .kind(UNIT_STATE)
+                    .provenBy(Evidence::unitKilled)
+                    .describe("{member} is down because its process was killed.")
+                    .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
+                    .nextStep("Find the cause", "journalctl -k --grep 'out of memory|oom' -n 20; {status}")
+                    .thenRetry()
+                    .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
+            failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
+                    .kind(UNIT_STATE)
+                    .provenBy(unitResult("timeout"))
+                    .describe("systemd timed out waiting for {unit} to become ready.")
+                    .explain(
+                            "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
+                    .build("Do not wipe any data: it is not the cause.", NOT_RECOMMENDED),
+            failure(DiagnosisId.START_LIMIT, DEGRADED)
+                    .kind(UNIT_STATE)
+                    .provenBy(unitResult("start-limit-hit"))
+                    .describe("{unit} has reached its start limit, so systemd no longer restarts it.")
+                    .explain("etcd exited too many times in a short period.")
+                    .nextStep("Find and fix the cause of the exits", "{log}")
+                    .thenRetry()
+                    .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
+            failure(DiagnosisId.STOPPED, BLOCKING)
+                    .kind(UNIT_STATE)
+                    .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
+                    .unless(ClusterEvidence::lostWrites)
+                    .describe("{member} is down because {unit} was stopped externally or was never started.")
+                    .build("Do not replace the member only because it is stopped.", NOT_RECOMMENDED),
+            failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
+                    .kind(UNIT_STATE)
+                    .provenBy(ExitEvidence::changedSinceExit)
+                    .describe("{member} is down and has not been started since its settings or files changed.")
+                    .build(
+                            "Do not replace the member based on errors that were logged before the change.",
+                            NOT_RECOMMENDED),
+
+            // Data and disk
+            failure(DiagnosisId.STRAY_MEMBER, FATAL)
+                    .kind(DATA)
+                    .provenBy(DiskEvidence::dataFromOtherCluster, Evidence::quorumWithoutMember)
+                    .describe("The local etcd has data from a different cluster than the other members.")
+                    .explain(
+                            "Restoring a snapshot on one host creates a separate cluster. Writes to that cluster exist only in the local data.")
+                    .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
+            failure(DiagnosisId.DATA_DIR_NOT_SET, FATAL)
+                    .kind(EXIT)
+                    .provenBy(Evidence::notServing, ExitEvidence::needsDataDirectorySetting)
+                    .describe("No data directory is set, and etcd cannot create the default, {data}.")
+                    .nextStep(
+                            "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory",
+                            "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
+            failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
+                    .kind(EXIT)
+                    .provenBy(Evidence::notServing, ExitEvidence::cannotCreateDataDirectory)
+                    .unless(ExitEvidence::needsDataDirectorySetting)
+                    .describe("etcd cannot create {data}.")
+                    .nextStep(
+                            "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user",
+                            "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
+            failure(DiagnosisId.ROLLED_BACK, FATAL)
+                    .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
+                    .preconditions(
+                            Evidence::notServing,
+                            DiskEvidence::dataPresent,
+                            not(Evidence::peersExpectAnotherId),
+                            DiskEvidence::walEndsAtLoggedIndex)
+                    .provenBy(DiskEvidence::rolledBack)
+                    // After a cluster-wide loss no member can be replaced, and stopping all of them would lose the
+                    // quorum.
+                    .unless(ClusterEvidence::lostWrites)
+                    .describe("The data of {member} was rolled back and is missing acknowledged writes.")
+                    .explain(
+                            "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
+                    .nextStep(FailureCatalog::deleteImplausibleClaim)
+                    .build(DO_NOT_FORCE, RECOMMENDED),
+            failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
+                    .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
+                    .provenBy(Evidence::notServing, DiskEvidence::walInconsistent)
+                    .describe("The WAL of {member} is inconsistent: entries that it records as committed are missing.")
+                    .explain("etcd checks this at startup. The cause is a lost or truncated file.")
+                    .build(DO_NOT_FORCE, RECOMMENDED),
+            failure(DiagnosisId.WAL_CORRUPT, FATAL)
+                    .logPatterns("\\b(?:wal|walpb): crc mismatch")
+                    .logPatterns("failed to read WAL, cannot be repaired")
+                    .logPatterns("failed to repair WAL")
+                    .logPatterns("(?:read wal|WAL) error \\(.*\\) (?:and )?cannot be repaired")
+                    .logPatterns("wal: max entry size limit exceeded")
+                    .logPatterns("wal: slice bounds out of range")
+                    .logPatterns("^(?:discovery failed: )?(?:proto: |unexpected EOF)")
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
+                    .provenBy(Evidence::notServing, DiskEvidence::walCorrupt)
+                    .describe("The WAL of {member} is corrupt.")
+                    .explain("etcd can repair only a torn write at the end of the WAL.")
+                    .nextStep(CHECK_DISK)
+                    .thenRetry()
+                    .build(DO_NOT_WIPE, RECOMMENDED),
+            failure(DiagnosisId.WAL_MISSING, FATAL)
+                    .logPatterns(
+                            "(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
+                    .provenBy(Evidence::notServing, DiskEvidence::walIncomplete)
+                    .describe("A WAL segment of {member} is missing.")
+                    .explain("No segment contains the entries that follow the latest snapshot.")
+                    .build(DO_NOT_WIPE, RECOMMENDED),
+            failure(DiagnosisId.DATABASE_BEHIND_SNAPSHOT, FATAL)
+                    .logPatterns("failed to recover v3 backend from snapshot")
+                    .logPatterns("failed to find database snapshot file")
+                    .logPatterns("recovering backend from snapshot error: database snapshot file path error")
+                    .logPatterns("database file \\(.* index \\d+\\) does not match with snapshot \\(index \\d+\\)")
+                    .logPatterns("database file \\(.*\\) of the backend is missing")
+                    .preconditions(
+                            Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseBehindSnapshot)
+                    .describe("The database file of {member} is missing or older than its latest snapshot.")
+                    .explain("The usual causes are a power failure or a file that was removed or restored.")
+                    .build("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
+            // Precedes DATA_UNREADABLE, because etcd reports a full disk at startup as an inaccessible directory.
+            failure(DiagnosisId.DISK_FULL, FATAL)
+                    .logPatterns("no space left on device", "disk quota exceeded")
+                    .preconditions(DiskEvidence::diskFull)
+                    .provenBy(Evidence::notServing, DiskEvidence::diskFull)
+                    .describe("The file system of {data} is full.")
+                    .nextStep("Free up space by deleting files that do not belong to etcd. To check", "df -h {data}")
+                    .thenRetry()
+                    .build("Do not delete files under {data}.", NOT_RECOMMENDED),
+            failure(DiagnosisId.DATA_UNREADABLE, FATAL)
+                    .logPatterns("open [^\"]*/member/[^\"]*: permission denied")
+                    .logPatterns("cannot access (?:data|member) directory")
+                    .logPatterns("cannot write to (?:member|WAL) directory")
+                    .logPatterns("failed to (?:list data directory|create snapshot directory)")
+                    .logPatterns("error listing data dir")
+                    .logPatterns("create snapshot directory error")
+                    .logPatterns("directory .*does(?:n't| not) have (?:the )?expected permission.*refus")
+                    .provenBy(Evidence::notServing, DiskEvidence::directoryUnreadable)
+                    .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
+                    .describe("etcd does not have permission to read or write {data}.")
+                    .explain(
+                            "Access is denied by the file owner, the file mode, SELinux or AppArmor. This often happens after files were copied as root.")
+                    .nextStep(
+                            "Compare the owner with the unit's user",
+                            "ls -lnR {data} | head -30; systemctl show -p User {quoted-unit}")
+                    // etcd's user may be able to replace any part of the path with a link to one of root's directories.
+                    .nextStep(new NextStep(
+                                    "If they differ, return the files to that user (refuses a path with a symbolic link)",
+                                    "(cd -P {data} && test \"$PWD\" = {data} && chown -hRP \"$(systemctl show -P User {quoted-unit})\" .)")
+                            .optional())
+                    .thenRetry()
+                    .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
+            failure(DiagnosisId.DISK_FAILING, FATAL)
+                    .logPatterns("input/output error", "read-only file system", "structure needs cleaning")
+                    .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
+                    .describe("The disk that holds {data} is failing.")
+                    .nextStep(CHECK_DISK)
+                    .nextStep("Repair or replace the disk, then run", "etcd-agentctl diagnose")
+                    .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
+            failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
+                    .logPatterns("db file is flocked by another process, or taking too long")
+                    .logPatterns("another etcd process is using \"\" and holds the file lock")
+                    .logPatterns("fileutil: file already locked")
+                    .describe(
+                            "Another process, such as a second etcd or a tool, has locked the database file of {member}.")
+                    .explain("etcd waits for the lock indefinitely.")
+                    .nextStep("Find the process and stop it", "fuser -v {database}")
+                    .build(
+                            "Do not move or delete the file: the lock is released when the process exits.",
+                            NOT_RECOMMENDED),
+            failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
+                    .logPatterns("freepages: failed to get all reachable pages")
+                    .logPatterns("page \\d+ already freed")
+                    .logPatterns("assertion failed: Page expected to be")
+                    .logPatterns("(?:failed to open database|cannot open database at).*(?:invalid database|version"
+                            + " mismatch|checksum error|file size too small)")
+                    .logPatterns("unexpected fault address 0x")
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
+                    .provenBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
+                    .describe("The database file of {member} is corrupt.")
+                    .nextStep(CHECK_DISK)
+                    .thenRetry()
+                    .build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
+            failure(DiagnosisId.CORRUPT_AT_START, FATAL)
+                    .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
+                    .describe(
+                            "{member} cannot start because its data differs from that of its peers at the same revision.")
+                    .explain("etcd compares hashes at startup (--experimental-initial-corrupt-check).")
+                    .nextStep("Compare the other members, using the same --rev for all", "{etcdctl} endpoint hashkv")
+                    .thenRetry()
+                    .build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
+            failure(DiagnosisId.SUSPECTED_CORRUPT, FATAL)
+                    .kind(DATA)
+                    .provenBy(DiskEvidence::stoppedDuringCorruptAlarm)
+                    .describe(
+                            "{member} was stopped during a CORRUPT alarm, so its data may differ from that of its peers.")
+                    .build(
+                            "Do not start it unless its hash matched theirs: it would serve its own data.",
+                            OPERATOR_DECISION),
+            // Binary, settings and addresses
+            failure(DiagnosisId.PORT_IN_USE, FATAL)
+                    .logPatterns("bind: address already in use")
+                    .describe("Another process is already listening on a port that {member} is configured to use.")
+                    .nextStep("Find the process", "ss -ltnp")
+                    .nextStep("Stop that process, or change etcd's listen URLs", "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+            failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
+                    .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
+                    .describe("{member} is configured to listen on an address that this host does not have.")
+                    .nextStep("List the host's addresses", "ip -br address")
+                    .nextStep("Correct etcd's listen and advertise URLs", "{settings}")
+                    .nextStep(new NextStep(
+                                    "If the peer URL has changed, update the member list", PeerUrlChange.UPDATE_COMMAND)
+                            .optional())
+                    .thenRetry()
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+            failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
+                    .logPatterns("PEM inputs may have been switched")
+                    .describe("The certificate and key files of {member} are swapped.")
+                    .nextStep("Swap --cert-file and --key-file", "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+            failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
+                    .kind(EXIT)
+                    .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
+                    .describe("{member} is configured to listen on an HTTPS URL but has no certificate for it.")
+                    .explain(
+                            "In a config file, the keys are cert-file and key-file under both client-transport-security and peer-transport-security. etcd ignores other names.")
+                    .nextStep("Set the certificate and the key", "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
+            failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
+                    .logPatterns(
+                            "(?:create wal error|failed to create WAL|temporary WAL directory).*: device or resource"
+                                    + " busy")
+                    .describe("The WAL directory of {member} is a mount point.")
+                    .explain(
+                            "etcd creates the directory under a temporary name and renames it, which fails for a mount point.")
+                    .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume", "{settings}")
+                    .thenRetry()
+                    .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
+            failure(DiagnosisId.TLS_FILES, FATAL)
+                    .logPatterns(
+                            "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
+                                    + " denied)")
+                    .logPatterns("tls: private key does not match public key")
+                    .logPatterns("tls: failed to find any PEM data")
+                    .logPatterns("could not get certs")
+                    .describe("One of etcd's TLS files is missing or unreadable, or the key does not match.")
+                    .nextStep("Check the configured files, and make them readable by etcd's user", "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+            failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
+                    .logPatterns("couldn't find local name \"\" in the initial cluster configuration")
+                    .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
+                    .nextStep("List the member names", "etcd-agentctl members")
+                    .nextStep("Correct the settings", "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
+            failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
+                    .logPatterns("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
+                    .logPatterns("--initial-advertise-peer-urls has .* but missing from --initial-cluster")
+                    .logPatterns("failed to resolve .* to match --initial-cluster")
+                    .describe(
+                            "ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
+                    .nextStep("List the peer URLs", "{etcdctl} member list")
+                    .nextStep("Correct the settings", "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
+            failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
+                    .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
+                    .describe("A host name in the peer URLs of {member} does not resolve.")
+                    .explain("etcd retries the lookup and does not join until it succeeds.")
+                    .nextStep("Test the name resolution", "getent hosts NAME")
+                    .nextStep("Correct DNS, /etc/hosts or the URL", "{settings}")
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+            failure(DiagnosisId.V2_LEFTOVERS, FATAL)
+                    .logPatterns("detected disallowed v2 WAL")
+                    .logPatterns("detected disallowed custom content in v2store")
+                    .logPatterns("illegal v2store content")
+                    .describe("This etcd version cannot start because the WAL of {member} contains v2 API data.")
+                    .explain("etcd 3.6 removed the v2 store and rejects data that it cannot migrate.")
+                    .nextStep(new NextStep(
+                                    "If a rollout is upgrading the cluster, abort it first",
+                                    "etcd-agentctl rollout abort")
+                            .optional())
+                    .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")
+                    .thenRetry()
+                    .build(
+                            "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide).",
+                            NOT_RECOMMENDED),
+            failure(DiagnosisId.VERSION_TOO_OLD, FATAL)
+                    .logPatterns("invalid downgrade; .*lower than determined cluster version")
+                    .logPatterns("cluster cannot be downgraded")
+                    .logPatterns("incompatible with current running cluster")
+                    .describe("The installed etcd is older than the cluster version.")
+                    .explain("A downgrade to an older minor version must be enabled explicitly.")
+                    .nextStep("Compare the versions", "etcd --version; etcd-agentctl members")
+                    .manualStep("Install the version that the other members run.")
+                    .thenRetry()
+                    .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
+
+            // Membership
+            failure(DiagnosisId.REMOVAL_APPLIED_TWICE, FATAL)
+                    .logPatterns("unexpected removal of unknown (?:remote )?peer")
+                    .describe("This etcd version crashes when it applies a member removal a second time.")
+                    .explain("This is a bug in etcd 3.3 and 3.5.0 (etcd-io/etcd#13119). The data is intact.")
+                    .manualStep("Install a newer patch version, which can use the existing data.")
+                    .thenRetry()
+                    .build("Do not replace the member before you have tried the upgrade.", OPERATOR_DECISION),
+            failure(DiagnosisId.REMOVED, FATAL)
+                    .logPatterns("the member has been permanently removed from the cluster")
+                    .logPatterns("data-dir used by this member must be removed")
+                    .definedBy(Evidence::notServing, not(Evidence::inMemberList))
+                    .describe("{member} was removed from the cluster and cannot rejoin with the same ID.")
+                    .explain("A removed member exits with status 0, and systemd may keep restarting it.")
+                    .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
+            failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
+                    .logPatterns("error validating peerURLs .*member count is unequal")
+                    .describe("ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
+                    .explain(
+                            "A joining member validates the setting against the member list, including members that were added but never started.")
+                    .nextStep("Compare them", "etcd-agentctl members; {settings}")
+                    .manualStep("List every member in the setting.")
+                    .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
+            failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
+                    .logPatterns("PeerURLs: no match found for existing member")
+                    .logPatterns("unmatched member while checking PeerURLs")
+                    .logPatterns("error validating peerURLs ")
+                    .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
+                    .explain("A joining member resolves the host names and compares every URL.")
+                    .nextStep("Compare them", "{settings}; {etcdctl} member list")
+                    .nextStep(new NextStep(
+                                    "Correct the settings. If another member has a new address, run on its host",
+                                    PeerUrlChange.UPDATE_COMMAND)
+                            .optional())
+                    .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
+            failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
+                    .logPatterns("cannot fetch cluster info from peer urls")
+                    .logPatterns("could not retrieve cluster information from the given (?i:urls)")
+                    .describe("{member} cannot join because none of its peers is reachable.")
+                    .explain("A member without a WAL must fetch the member list from a peer.")
+                    .nextStep(new NextStep("Check the firewall. To check the peers", "etcd-agentctl health")
+                            .on(Scope.OTHER_HOSTS))
+                    .nextStep("Test the connection from this host", "curl -k https://PEER:2380/members")
+                    .nextStep("Read etcd's log", "{log}")
+                    .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
+            failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
+                    .provenBy(ClusterEvidence::twoClusters)
+                    .unless(DiskEvidence::dataFromOtherCluster)
+                    .describe("Two clusters are accepting writes, and their data is diverging.")
+                    .build("Do not restart any member while both clusters are running.", OPERATOR_DECISION),
+            failure(DiagnosisId.LOST_WRITES, BLOCKING)
+                    .provenBy(ClusterEvidence::lostWrites)
+                    .describe("The cluster has lost acknowledged writes.")
+                    .build(
+                            "Do not wipe a member that is down: it may have the last copy of those writes.",
+                            OPERATOR_DECISION),
+            failure(DiagnosisId.CA_NOT_RELOADED, BLOCKING)
+                    .provenBy(ClusterEvidence::staleCa)
+                    .describe("The running etcd trusts a different CA than the one on disk.")
+                    .nextStep(ClusterEvidence::tlsRemedy)
+                    .build("Do not restart only one member: the others would reject it.", NOT_RECOMMENDED),
+            failure(DiagnosisId.CLUSTER_ID_MISMATCH, BLOCKING)
+                    .logPatterns("request cluster ID mismatch")
+                    .logPatterns("request sent was ignored .*cluster ID mismatch")
+                    .preconditions(Evidence::anyMemberUnidentified)
+                    .provenBy(DiskEvidence::clusterIdMismatch)
+                    .unless(DiskEvidence::dataFromOtherCluster)
+                    .describe("The local etcd or one of its peers belongs to a different cluster.")
+                    .explain(
+                            "The cluster ID is derived from the initial members and the token. It differs if the data is from another cluster or the member was started with ETCD_INITIAL_CLUSTER_STATE=new.")
+                    .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
+            failure(DiagnosisId.MEMBER_ID_MISMATCH, BLOCKING)
+                    .kind(DATA)
+                    .logPatterns("ignored streaming request; ID mismatch")
+                    .logPatterns("streaming request ignored \\(ID mismatch")
+                    .logPatterns("(?:rejected Raft|cannot process) message to mismatch member")
+                    .preconditions(Evidence::anyMemberUnidentified)
+                    .provenBy(Evidence::notServing, DiskEvidence::memberIdMismatch)
+                    .describe("The other members expect a different member at this node's peer URL.")
+                    .explain(
+                            "A member that was removed and added again has a new ID. etcd starts with the wrong ID if it uses the old data or the data of another member.")
+                    .build("Do not run two members on copies of the same data.", OPERATOR_DECISION),
+            failure(DiagnosisId.MEMBER_NOT_STARTED, DEGRADED)
+                    .logPatterns("re-configuration failed due to not enough started members")
+                    .logPatterns("rejecting member (?:add|remove|promote).*not enough healthy members")
+                    .logPatterns("not enough started members, rejecting")
+                    .logPatterns("started member will be less than quorum")
+                    .definedBy(Evidence::unstartedMember)
+                    .describe("A member was added but never started, which blocks restarts and recoveries.")
+                    .build("Do not stop another member until this is resolved.", OPERATOR_DECISION),
+
+            // TLS
+            failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
+                    .logPatterns("certificate has expired or is not yet valid", "tls: expired certificate")
+                    .preconditions(Evidence::anyRunningMemberNotServing)
+                    .provenBy(Evidence::certificateInvalid)
+                    .describe("A certificate has expired or is not yet valid.")
+                    .nextStep("On each host, find the certificate files", "{settings}")
+                    .nextStep("Check their validity periods", "openssl x509 -in FILE -noout -dates")
+                    .nextStep("Check the clock", "date -u")
+                    .manualStep("Renew the certificate. etcd loads it for new connections without a restart.")
+                    .nextStep(new NextStep(
+                                    "If the CA has expired, replace all files, then run on all hosts at once",
+                                    "systemctl restart {quoted-unit}")
+                            .optional())
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+            failure(DiagnosisId.CERTIFICATE_AUTHORITY, BLOCKING)
+                    .logPatterns("certificate signed by unknown authority", "tls: unknown certificate authority")
+                    .preconditions(Evidence::anyRunningMemberNotServing)
+                    .unless(ClusterEvidence::staleCa)
+                    .describe("A certificate was issued by a CA that the other side does not trust.")
+                    .explain("etcd reads its trusted CA file only at startup.")
+                    .nextStep("On each host, find the certificate files", "{settings}")
+                    .nextStep("Verify them", "openssl verify -CAfile TRUSTED-CA CERT")
+                    .manualStep("If the CA was replaced, restore the previous files on all hosts. "
+                            + TlsAdvice.CA_ROTATION_STEPS)
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+            failure(DiagnosisId.CERTIFICATE_NAMES, BLOCKING)
+                    .logPatterns("x509: certificate is valid for .*, not ")
+                    .logPatterns("x509: certificate is not valid for any names")
+                    .logPatterns("x509: cannot validate certificate for .* because it doesn't contain any IP SANs")
+                    .logPatterns("tls: .* does not match any of DNSNames")
+                    .preconditions(Evidence::anyRunningMemberNotServing)
+                    .describe("A certificate is not valid for the host name or address of its member.")
+                    .nextStep("List the subject alternative names", "openssl x509 -in FILE -noout -ext subjectAltName")
+                    .manualStep("Reissue the certificate with every name and address of the member.")
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+            failure(DiagnosisId.TLS_REJECTED, DEGRADED)
+                    .logPatterns("rejected connection.*(?:tls|x509|remote error)")
+                    .logPatterns("remote error: tls: ")
+                    .logPatterns("tls: first record does not look like a TLS handshake")
+                    .preconditions(Evidence::anyRunningMemberNotServing)
+                    .unless(ClusterEvidence::staleCa)
+                    .provenBy(ClusterEvidence::handshakeFails)
+                    .describe("TLS connections from peers or clients are failing.")
+                    .nextStep(ClusterEvidence::tlsRemedy)
+                    .explain("The side that rejects the certificate logs the reason.")
+                    .nextStep(
+                            "Read the logs of the other members, and check all certificate dates",
+                            "openssl x509 -in FILE -noout -dates")
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+
+            // Cluster state and performance
+            failure(DiagnosisId.MEMBER_STALLED, BLOCKING)
+                    .kind(SYMPTOM)
+                    .provenBy(Evidence::stalled, Evidence::quorumWithoutMember)
+                    .describe("{member} is running but is not keeping up with the cluster.")
+                    .explain(
+                            "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
+                    .nextStep("Check etcd's log, and wait if the member is making progress", "{log}")
+                    .manualStep("Check the disk, and the firewall rules for the peer port.")
+                    .thenRetry()
+                    .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
+            failure(DiagnosisId.NO_QUORUM, BLOCKING)
+                    .logPatterns("failed to publish local member to cluster through raft")
+                    .logPatterns("etcdserver: request timed out")
+                    .logPatterns("etcdserver: no leader")
+                    .logPatterns("stepped down to follower since quorum is not active")
+                    .definedBy(Evidence::noQuorum)
+                    .describe(Quorum.UNREACHABLE.describe())
+                    .build(
+                            "Do not use --force-new-cluster, wipe a member, or start one that has no data.",
+                            NOT_RECOMMENDED),
+            failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
+                    .provenBy(Evidence::quorumUnknown)
+                    .unless(ClusterEvidence::staleCa)
+                    .describe(Quorum.UNKNOWN.describe())
+                    .nextStep(
+                            "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CERT and ETCD_AGENT_KEY, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
+                            "etcd-agent --check-config")
+                    .nextStep(ClusterEvidence::tlsRemedy)
+                    .build(
+                            "Do not replace or rebuild anything until the agent can query the members.",
+                            NOT_RECOMMENDED),
+            failure(DiagnosisId.CORRUPT, BLOCKING)
+                    .logPatterns("etcdserver: corrupt cluster")
+                    .logPatterns("alarm CORRUPT raised", "alarm raised.*CORRUPT")
+                    .logPatterns("same compact revision then hashes must match")
+                    .logPatterns("revision from follower must be less than or equal to leader's")
+                    .logPatterns("[Dd]etected compaction hash mismatch")
+                    .logPatterns("mismatched hashes \\d+ and \\d+ for revision")
+                    .definedBy(alarmActive("CORRUPT"))
+                    .unless(Evidence::noServingVoter)
+                    .describe(
+                            "The members have inconsistent data, and etcd rejects writes until the CORRUPT alarm is disarmed.")
+                    .build("Do not disarm the alarm while the inconsistent member is running.", OPERATOR_DECISION),
+            failure(DiagnosisId.NO_SPACE, BLOCKING)
+                    .logPatterns("mvcc: database space exceeded")
+                    .logPatterns("exceeded backend quota")
+                    .logPatterns("alarm NOSPACE raised", "alarm raised.*NOSPACE")
+                    .definedBy(alarmActive("NOSPACE"))
+                    // The alarm cannot be cleared until one of two clusters has been discarded.
+                    .unless(Evidence::noServingVoter, ClusterEvidence::twoClusters)
+                    .describe("The database has reached its quota. etcd accepts only reads and deletes.")
+                    .build("Do not raise the quota until you know what is using the space.", NOT_RECOMMENDED),
+            failure(DiagnosisId.MEMBER_ABSENT, DEGRADED)
+                    .provenBy(ClusterEvidence::memberAbsent)
+                    .describe("Another member has been down for a long time, which blocks restarts.")
+                    .build("Do not remove the member if it can still be started.", NOT_RECOMMENDED),
+            failure(DiagnosisId.MEMBER_FLAPPING, DEGRADED)
+                    .provenBy(ClusterEvidence::memberFlapping)
+                    .describe(
+                            "A member repeatedly loses contact with the cluster even though its process keeps running.")
+                    .nextStep(ClusterEvidence::flappingRemedy)
+                    .build("Do not stop another member until the connection is stable.", NOT_RECOMMENDED),
+            failure(DiagnosisId.CLOCK_DRIFT, HINT)
+                    .logPatterns("prober found high clock drift", "the clock difference against peer .* is too high")
+                    .describe("The clocks of this host and a peer differ by more than 1 s.")
+                    .nextStep("On both hosts, check the time synchronization", "timedatectl")
+                    .nextStep("With chrony", "chronyc tracking")
+                    .build("Do not step the clock of the leader.", NOT_RECOMMENDED),
+            failure(DiagnosisId.PEER_UNREACHABLE, HINT)
+                    .logPatterns(
+                            "prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
+                    .preconditions(Evidence::otherMemberNotServing)
+                    .unless(Evidence::noServingVoter, ClusterEvidence::memberAbsent)
+                    .describe("etcd cannot reach another member.")
+                    .build("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
+            failure(DiagnosisId.SLOW_DISK, HINT)
+                    .logPatterns("failed to send out heartbeat on time")
+                    .logPatterns("slow fdatasync")
+                    .logPatterns("sync duration of .*, expected less than")
+                    .logPatterns("apply request took too long")
+                    .logPatterns("took too long \\(.*\\) to execute")
+                    .unless(Evidence::noServingVoter, ClusterEvidence::memberFlapping)
+                    .describe("The disk or CPU of this host is too slow for etcd.")
+                    .nextStep("Check the disk load", "iostat -x 1 5")
+                    .manualStep("Move other workloads off this disk, or move etcd to a faster disk.")
+                    .build("Do not restart members: leader elections would add more load.", NOT_RECOMMENDED),
+
+            // Exits without a more specific diagnosis
+            failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
+                    .kind(FALLBACK)
+                    .provenBy(ExitEvidence::exitedBeforeOpeningData)
+                    .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
+                    .nextStep("Correct the error shown in the log line", "{settings}")
+                    .thenRetry()
+                    .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
+            failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
+                    .kind(FALLBACK)
+                    .provenBy(ExitEvidence::crashedWhileLoadingData)
+                    .describe("etcd crashed while loading the data of {member}, so the data is the likely cause.")
+                    .manualStep(
+                            "If etcd was just upgraded, reinstall the previous version instead of replacing the member.")
+                    .nextStep("Check the database file", "etcd-agentctl db check --file {database}")
+                    .thenRetry()
+                    .build(DO_NOT_WIPE, OPERATOR_DECISION),
+            failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
+                    .kind(FALLBACK)
+                    .provenBy(ExitEvidence::exitedWithError)
+                    .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
+                    .describe("{member} exited with an unrecognized error.")
+                    .nextStep("If the log line refers to a setting, correct it", "{settings}")
+                    .nextStep("Read the preceding log lines", "{log}")
+                    .manualStep(
+                            "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
+                    .thenRetry()
+                    .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
+
+    /** Rejected clients are routine and not a failure. Since 3.5, etcd's message distinguishes clients from peers. */
+    private static final String REJECTED_CLIENT = "rejected connection on client endpoint";
+
+    private FailureCatalog() {}
+
+    /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
+    static Failure of(PreflightFinding finding, boolean healthy) {
+        if (finding.kind() == PreflightFinding.Kind.START_BLOCKED) {
+            return failure(DiagnosisId.START_BLOCKED, FATAL)
+                    .describe(finding.message())
+                    .build(
+                            "Do not remove that directory: without data, etcd could bootstrap a new cluster.",
+                            RECOMMENDED);
+        }
+        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
+                || finding.kind() == PreflightFinding.Kind.CLUSTER_REPLACED
+                || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
+        Failure.Builder entry = failure(
+                        finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED
+                                ? DiagnosisId.VOLUME_NOT_MOUNTED
+                                : DiagnosisId.PREFLIGHT,
+                        finding.blocksStart() ? FATAL : DEGRADED)
+                .describe(finding.message());
+        if (!healthy
+                && finding.blocksRestart()
+                && !finding.blocksStart()
+                && finding.kind() != PreflightFinding.Kind.PEER_URL_MISMATCH) {
+            entry.thenRetry();
+        }
+        return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> finding.nextSteps()))
+                .build(
+                        finding.blocksRestart()
+                                ? "Do not start or restart etcd, or reboot this host, until this is fixed."
+                                : "Do not replace the member because of this.",
+                        unusableData ? OPERATOR_DECISION : NOT_RECOMMENDED);
+    }
+
+    private static List<NextStep> deleteImplausibleClaim(Evidence evidence) {
+        return DiskEvidence.implausibleRollbackClaim(evidence).stream()
+                .map(claim -> new NextStep(
+                        "The cluster has not reached that position, so the key was forged or restored from a backup. To delete it",
+                        "{etcdctl} del " + ShellWords.quote(claim.key())))
+                .toList();
+    }
+
+    private static Failure.Builder failure(DiagnosisId id, Severity severity) {
+        return new Failure.Builder(id, severity);
+    }
+
+    /** A failure whose pattern matches the message of a log line, with the matching part. */
+    record LogMatch(Failure failure, LogLine line, String match) {
+
+        /** The number of characters at each end of a match that are used to locate it in the raw log line. */
+        private static final int ANCHOR_LENGTH = 12;
+
+        /** Returns the line, truncated around the match. */
+        String quote() {
+            int length = Math.min(ANCHOR_LENGTH, match.length());
+            int from = Math.max(0, line.text().indexOf(match.substring(0, length)));
+            int to = line.text().indexOf(match.substring(match.length() - length), from) + length;
+            return EtcdLog.truncate(line.text(), from, Math.max(from, to));
+        }
+    }
+
+    /**
+     * Returns the first failure that the line indicates.
+     *
+     * @param inExitReport whether the line is in the {@link InvocationLog#exitReport}; fatal failures match only there
+     */
+    static Optional<LogMatch> findLogMatch(LogLine line, boolean inExitReport) {
+        if (line.message().startsWith(REJECTED_CLIENT)) {
+            return Optional.empty();
+        }
+        for (Failure failure : ALL) {
+            if (inExitReport || failure.severity() != FATAL) {
+                for (Pattern pattern : failure.logPatterns()) {
+                    Matcher matcher = pattern.matcher(line.message());
+                    if (matcher.find()) {
+                        return Optional.of(new LogMatch(failure, line, matcher.group()));
+                    }
+                }
+            }
+        }
+        return Optional.empty();
+    }
+}

@@ -1,0 +1,50 @@
+package io.etcdagent.daemon.decision.gates;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationRequest;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * Whether a recovery or a join may replace the local data without consent.
+ *
+ * @param doubt the diagnosis of a listed member that is not proven to need new data
+ */
+public record DataVerdict(UniqueWrites uniqueWrites, Optional<String> doubt) {
+
+    public static Optional<String> findDoubt(Assessment assessment) {
+        return assessment.needsNewData() || assessment.member().isEmpty()
+                ? Optional.empty()
+                : Optional.of(assessment.cause());
+    }
+
+    /** Adds a later comparison, which cannot lift an earlier finding: a stop or a switch may hide its evidence. */
+    public DataVerdict and(UniqueWrites later) {
+        return later.level() == UniqueWrites.Level.NONE ? this : new DataVerdict(later, doubt);
+    }
+
+    /** A member that fails for an unproven cause may have a diverged log, so its data is not redundant either. */
+    public boolean isRedundant() {
+        return uniqueWrites.level() == UniqueWrites.Level.NONE && doubt.isEmpty();
+    }
+
+    /** Evaluates the gate. It is attributed to any other failed gate, so that consent is asked only when it suffices. */
+    public GateView check(ConfiguredMember member, List<GateView> otherGates, OperationRequest request) {
+        String evidence = doubt.filter(cause -> uniqueWrites.level() == UniqueWrites.Level.NONE)
+                .map(cause ->
+                        "Nothing proves that this member's data is unusable, so replacing it may not help. " + cause)
+                .orElse(uniqueWrites.evidence());
+        GateView gate = LossGate.check(isRedundant() ? List.of() : List.of(member.name()), evidence, request);
+        return Gate.failed(otherGates).stream()
+                .filter(other -> !gate.passed())
+                .findFirst()
+                .flatMap(other -> GateId.find(other.name()))
+                .map(gate::withCause)
+                .orElseGet(() -> gate.passed() || doubt.isEmpty() ? gate : gate.withNext(List.of(NextStep.diagnose())));
+    }
+}

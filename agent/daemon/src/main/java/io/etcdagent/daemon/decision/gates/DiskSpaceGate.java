@@ -1,0 +1,91 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.decision.gates.GateResult.fail;
+import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+
+import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
+
+/**
+ * Checks that a member's disk has room for the temporary database file that a defragmentation writes. Without enough
+ * space, etcd versions before 3.6 may panic, and the partial file fills the disk (etcd issues 15001 and 18810).
+ */
+public final class DiskSpaceGate {
+
+    private static final String FREE_SPACE_REMEDY = "Free up disk space or grow the file system.";
+
+    private DiskSpaceGate() {}
+
+    /**
+     * Checks the local member before a defragmentation. The gate is hard if the free space is known, and soft if the
+     * agent cannot measure it.
+     */
+    public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
+        Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);
+        if (status.isEmpty()) {
+            return fail("The local member does not report its database size.", NextStep.diagnose())
+                    .toView(GateId.DISK_SPACE);
+        }
+        String label = cluster.label(status.get().memberId());
+        long requiredBytes = status.get().defragmentSpaceBytes();
+        if (freeBytes.isEmpty()) {
+            return fail(describeUnknownSpace(label, requiredBytes), new NextStep("To check the free space", "df -h"))
+                    .withRetry(RetryOption.override(GateId.DISK_SPACE))
+                    .toView(GateId.DISK_SPACE, false, overrides);
+        }
+        return compare(label, requiredBytes, freeBytes.getAsLong()).toView(GateId.DISK_SPACE);
+    }
+
+    /**
+     * Checks a local or remote member before it is defragmented to clear the NOSPACE alarm. The next steps point to the
+     * member's host, where an agent can measure the disk directly.
+     *
+     * @param etcdctl the start of an etcdctl command for that member
+     */
+    public static GateView checkForAlarmClearing(
+            MemberObservation observation, boolean isLocal, OptionalLong freeBytes, String etcdctl) {
+        Member member = observation.member();
+        long requiredBytes = observation.status().orElseThrow().defragmentSpaceBytes();
+        NextStep clearOnHost = Steps.CLEAR_ALARM.withPurpose("").on(member.hostName());
+        if (freeBytes.isPresent()) {
+            return compare(member.label(), requiredBytes, freeBytes.getAsLong(), clearOnHost)
+                    .toView(GateId.DISK_SPACE);
+        }
+        NextStep defragment = new NextStep(
+                (isLocal ? "Check the free space on this host" : "If that host has no agent, check its free space")
+                        + ", then run",
+                etcdctl + " --command-timeout 1h defrag");
+        NextStep clear = Steps.CLEAR_ALARM.withPurpose("After that");
+        String evidence = describeUnknownSpace(member.label(), requiredBytes);
+        GateResult result =
+                isLocal ? fail(evidence, defragment, clear) : fail(evidence, clearOnHost, defragment, clear);
+        return result.toView(GateId.DISK_SPACE);
+    }
+
+    private static GateResult compare(String label, long requiredBytes, long freeBytes, NextStep... nextSteps) {
+        String evidence = label + " needs " + FileSize.format(requiredBytes)
+                + " of free disk space to defragment and has " + FileSize.format(freeBytes);
+        return freeBytes >= requiredBytes
+                ? pass(evidence + ".")
+                : fail(
+                        evidence + " (" + FileSize.format(requiredBytes - freeBytes) + " short).",
+                        FREE_SPACE_REMEDY,
+                        nextSteps);
+    }
+
+    private static String describeUnknownSpace(String label, long requiredBytes) {
+        return label + " needs " + FileSize.format(requiredBytes)
+                + " of free disk space to defragment, but its free space is unknown.";
+    }
+}

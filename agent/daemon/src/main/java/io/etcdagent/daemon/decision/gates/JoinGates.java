@@ -1,0 +1,444 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.decision.gates.Gate.hard;
+import static io.etcdagent.daemon.decision.gates.Gate.soft;
+import static io.etcdagent.daemon.decision.gates.GateMessages.CHECK_CONFIG;
+import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
+import static io.etcdagent.daemon.decision.gates.GateResult.fail;
+import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+
+import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.DataContents;
+import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
+import io.etcdagent.daemon.decision.gates.StopGates.LockState;
+import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.NextStep.Scope;
+import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.regex.Pattern;
+
+/** The gates for adding this host to a cluster, optionally in place of one of its members. */
+public final class JoinGates {
+
+    /** The gates in display order. */
+    public static final List<Gate<JoinContext>> GATES = List.of(
+            hard(
+                    GateId.UNIT_STATE,
+                    context -> StopGates.unitState(
+                            context.host().observation(), context.host().manualCommands())),
+            hard(GateId.ETCD_BINARY, context -> etcdBinary(context.host())),
+            hard(GateId.NOT_A_MEMBER, JoinGates::notAMember),
+            hard(GateId.MEMBER_IDENTIFIED, JoinGates::replacedMemberIdentified),
+            soft(GateId.HOST_LOST, JoinGates::hostLost),
+            hard(GateId.OTHERS_HEALTHY, JoinGates::othersHealthy),
+            soft(
+                    GateId.NO_ALARM,
+                    context -> StopGates.noAlarm(context.cluster(), Set.of())
+                            .withAdvice(onMemberHost("etcd-agentctl alarms"))),
+            hard(GateId.NO_LEARNER_JOINING, JoinGates::noLearnerJoining),
+            hard(
+                    GateId.ONE_LEADER,
+                    context -> StopGates.agreedLeader(context.remainingMembers(), GateId.OTHERS_HEALTHY)),
+            hard(GateId.NO_OTHER_DISRUPTION, JoinGates::noOtherDisruption),
+            hard(GateId.CAN_ADD_LEARNER, JoinGates::canAddLearner),
+            hard(GateId.UNIQUE_MEMBER, JoinGates::uniqueMember),
+            hard(GateId.PEER_CONNECTIVITY, JoinGates::peerConnectivity),
+            hard(GateId.DATA_DIRECTORY, context -> RecoverGates.dataDirectory(context.data())),
+            hard(GateId.DISK_SPACE, context -> RecoverGates.diskSpace(context.data())));
+
+    private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]");
+    private static final String DEFAULT_NAME = "default";
+
+    private static final NextStep LEAVE_FIRST = Steps.LEAVE.withPurpose("To move it to another cluster, first run");
+
+    private JoinGates() {}
+
+    /**
+     * The state of this host, which does not depend on the target cluster.
+     *
+     * @param observation a fresh observation of the unit, and of the agent's current cluster
+     * @param configuredMember the new member according to etcd's settings
+     */
+    public record HostState(
+            HealthObservation observation,
+            ConfiguredMember configuredMember,
+            JoinSupport joinSupport,
+            DataContents data,
+            ManualCommands manualCommands) {
+
+        /** Returns whether the local etcd serves in that cluster. Forks share their IDs, but not their member lists. */
+        public boolean servesIn(ClusterView target) {
+            ClusterView own = observation.cluster();
+            return own.members().equals(target.members())
+                    && own.localMember().filter(own::isServing).isPresent();
+        }
+
+        /** Returns whether the agent has found that cluster beside its own one, or in its place. */
+        public boolean hasDetected(ClusterView target) {
+            return observation.cluster().otherClusters().stream()
+                    .anyMatch(other -> target.members().equals(Optional.of(other.members())));
+        }
+
+        private boolean monitors(ClusterView target) {
+            return observation
+                    .cluster()
+                    .members()
+                    .map(MemberList::clusterId)
+                    .equals(target.members().map(MemberList::clusterId));
+        }
+
+        public boolean isEtcdDown() {
+            return observation.unit().map(UnitState::isDown).orElse(false);
+        }
+    }
+
+    /**
+     * The input of the join gates.
+     *
+     * @param cluster the cluster to join, with a member list that a quorum has confirmed
+     * @param replace the name or ID of the member to replace, if any
+     * @param permissionError why the agent is not authorized to change the membership; empty if it is authorized
+     * @param peerErrors the reasons why the new member could not communicate with its peers, as sentences
+     */
+    public record JoinContext(
+            HostState host,
+            ClusterView cluster,
+            Optional<String> replace,
+            RecordState record,
+            Optional<String> permissionError,
+            List<String> peerErrors,
+            DataState data) {
+
+        private MemberList members() {
+            return cluster.members().orElseThrow();
+        }
+
+        private Optional<Member> replaced() {
+            return findReplaced(cluster, replace, host.configuredMember());
+        }
+
+        /** Returns the members that stay in the cluster, at least until the new member has been verified. */
+        private OtherMembers remainingMembers() {
+            return new OtherMembers(members(), replaced().filter(member -> isRemovedFirst(member, cluster)), cluster);
+        }
+    }
+
+    /**
+     * Returns the member that the join replaces: the requested one or, by default, an entry with this host's peer URL
+     * that never started, or that also has its name and is not serving.
+     */
+    public static Optional<Member> findReplaced(ClusterView cluster, Optional<String> replace, ConfiguredMember local) {
+        MemberList list = cluster.members().orElseThrow();
+        List<Member> matches = replace.map(list::findByNameOrId)
+                .orElseGet(() -> list.members().stream()
+                        .filter(member -> local.isOnThisHost(member)
+                                && (!member.isStarted() || member.name().equals(local.name())))
+                        .filter(member -> !cluster.isServing(member))
+                        .toList());
+        return matches.size() == 1 ? Optional.of(matches.get(0)) : Optional.empty();
+    }
+
+    /**
+     * Returns whether a replaced member is removed before the new one is added. etcd refuses to add a member while a
+     * voter is down or a learner exists. A serving voter is removed last, so that the failure tolerance never drops.
+     */
+    public static boolean isRemovedFirst(Member replaced, ClusterView cluster) {
+        return replaced.learner() || !cluster.isServing(replaced);
+    }
+
+    /** Evaluates all gates. The lock gate is included only if the operation holds the lock. */
+    public static List<GateView> check(JoinContext context, Optional<LockState> lock, Set<GateId> overrides) {
+        List<GateView> gates = new ArrayList<>();
+        gates.add(GateView.pass(
+                GateId.CLUSTER_REACHABLE,
+                "Cluster " + context.members().clusterId().hex() + " has a quorum."));
+        gates.addAll(Gate.check(GATES, context, overrides));
+        lock.ifPresent(state -> gates.add(StopGates.lockAvailable(state).toView(GateId.LOCK_AVAILABLE)));
+        return gates;
+    }
+
+    /** Returns the failed gate for an endpoint that returns no confirmed member list. */
+    public static GateView unreachable(HostState host, String reason) {
+        if (host.joinSupport() instanceof JoinSupport.SettingsChanged) {
+            // The agent may not have loaded the TLS files of the new settings.
+            return etcdBinary(host).toView(GateId.ETCD_BINARY);
+        }
+        return GateView.fail(
+                        GateId.CLUSTER_REACHABLE,
+                        "Cannot read the member list: " + reason + ".",
+                        onMemberHost("etcd-agentctl health"),
+                        CHECK_CONFIG.withPurpose("To check the TLS files and credentials that this agent uses"))
+                .withRemedy("The endpoint must be the client URL of a voter.");
+    }
+
+    /** Returns the failed gate for an endpoint that belongs to a different cluster than the confirmed one. */
+    public static GateView wrongCluster(URI endpoint, String expectedId, ClusterId actualId) {
+        return GateView.fail(
+                GateId.CLUSTER_REACHABLE,
+                endpoint + " belongs to cluster " + actualId.hex() + ", not to the confirmed cluster " + expectedId
+                        + ".",
+                new NextStep(
+                        "To see that cluster",
+                        "etcd-agentctl join " + ShellWords.quote(endpoint.toString()) + " --dry-run"));
+    }
+
+    /** Returns the failed gate for a host that runs an active member of a multi-member cluster. */
+    public static GateView servingMember(Member local, MemberList list) {
+        return fail(
+                        "This host is member " + local.label() + " of cluster "
+                                + list.clusterId().hex() + ", which has other members.",
+                        LEAVE_FIRST)
+                .toView(GateId.NOT_A_MEMBER);
+    }
+
+    private static NextStep onMemberHost(String command) {
+        return NextStep.run(command).on(Scope.HEALTHY_HOST);
+    }
+
+    private static GateResult etcdBinary(HostState host) {
+        if (host.joinSupport() instanceof JoinSupport.SettingsChanged && !host.isEtcdDown()) {
+            return previousSettings(host);
+        }
+        return RecoverGates.etcdBinary(
+                host.joinSupport(),
+                RecoverGates.manualSteps(
+                        Optional.of(host.configuredMember()), Optional.empty(), host.manualCommands()));
+    }
+
+    /**
+     * While etcd is running, the agent uses the settings of that process. etcd must therefore be stopped before a join
+     * can use the new settings.
+     */
+    private static GateResult previousSettings(HostState host) {
+        boolean unused =
+                host.data().database().filter(DataContents.Database::unused).isPresent();
+        return fail(
+                "etcd is still running with its previous name, peer URLs or data directories. "
+                        + (unused ? "It contains no client data." : "Clients may be using it."),
+                new NextStep(
+                        unused
+                                ? "Stop it, then retry the join"
+                                : "If it is no longer needed, stop it, then retry the join",
+                        host.manualCommands().stop()));
+    }
+
+    /**
+     * Passes if the join may stop the local etcd: no quorum depends on it, except that of a cluster which the operator
+     * gives up by joining its rival. IDs alone do not prove membership, because etcd derives them from the settings and a
+     * reinstalled host can bootstrap with its previous IDs.
+     */
+    private static GateResult notAMember(JoinContext context) {
+        HostState host = context.host();
+        ClusterView target = context.cluster();
+        if (host.servesIn(target)) {
+            return fail("This host is already a member of this cluster.");
+        }
+        boolean failing =
+                host.observation().unit().filter(UnitState::isInRestartLoop).isPresent();
+        boolean obsolete = host.hasDetected(target)
+                || host.observation().cluster().quorum() == Quorum.LOST
+                || (host.monitors(target)
+                        && host.data().owner().findOwner(target).isEmpty());
+        return host.isEtcdDown() || failing || obsolete || host.data().isStandalone()
+                ? pass("No cluster that is kept depends on this host's etcd.")
+                : fail(
+                        "etcd is running, and may be a member of a cluster that has other members.",
+                        LEAVE_FIRST,
+                        new NextStep(
+                                        "If no cluster needs it, stop it, then retry the join",
+                                        host.manualCommands().stop())
+                                .optional());
+    }
+
+    /** Passes if the member to replace is unambiguous, and is either a serving voter or safe to remove first. */
+    private static GateResult replacedMemberIdentified(JoinContext context) {
+        Member member = context.replaced().orElse(null);
+        if (member == null) {
+            return context.replace()
+                    .map(name -> fail(
+                            (context.members().findByNameOrId(name).isEmpty()
+                                            ? "No member has"
+                                            : "Several members have")
+                                    + " the name or ID " + name + ".",
+                            "Pass the ID of the member to --replace. If it has already been removed, omit --replace."))
+                    .orElseGet(() -> pass("No member will be replaced."));
+        }
+        if (!isRemovedFirst(member, context.cluster())) {
+            return pass(member.label() + " is running, so it will be removed after the new member has been verified.");
+        }
+        if (!member.learner() && context.cluster().liveness(member) == Liveness.ALIVE) {
+            return fail(
+                    member.label() + " is unhealthy but may still be running: a process is listening on its address.",
+                    GateMessages.runOn(List.of(member), "etcd-agentctl diagnose"),
+                    new NextStep(
+                                    "To stop it and replace it anyway",
+                                    "systemctl disable --now "
+                                            + ShellWords.quote(context.host()
+                                                    .manualCommands()
+                                                    .unit()))
+                            .on(member.hostName())
+                            .optional());
+        }
+        return pass(member.label() + " will be removed before the new member is added.");
+    }
+
+    private static GateResult hostLost(JoinContext context) {
+        OtherMembers others = context.remainingMembers();
+        return others.local().filter(member -> !member.learner()).isPresent()
+                ? RemovalGates.hostLost(others)
+                : pass("No voter will be removed before the new member is added.");
+    }
+
+    /**
+     * Passes if the other voters are healthy. Before 3.5.30 and 3.6.11, etcd refuses to add a member while a voter is
+     * down.
+     */
+    private static GateResult othersHealthy(JoinContext context) {
+        OtherMembers others = context.remainingMembers();
+        List<Member> unhealthy = others.unhealthyVoters();
+        if (unhealthy.isEmpty()) {
+            return pass("Healthy: " + labels(others.voters()) + ".");
+        }
+        Optional<GateResult> lostWrites = others.checkLostWrites();
+        if (lostWrites.isPresent()) {
+            return lostWrites.get();
+        }
+        Member first = unhealthy.get(0);
+        NextStep hostLostStep = context.replace().isEmpty() && unhealthy.size() == 1
+                ? Steps.replace(context.cluster(), first).withPurpose("To replace it with this host")
+                : Steps.remove("If it is permanently lost", first.id()).on(Scope.HEALTHY_HOST);
+        return fail(
+                        others.describeUnhealthyVoters(),
+                        GateMessages.runOn(unhealthy, "etcd-agentctl diagnose"),
+                        hostLostStep.onlyIf(Condition.HOST_LOST))
+                .withCause(GateId.MEMBER_IDENTIFIED);
+    }
+
+    private static GateResult noLearnerJoining(JoinContext context) {
+        return StopGates.noMemberJoining(context.remainingMembers().all().stream()
+                .filter(Member::learner)
+                .toList());
+    }
+
+    /** Replaces the advice of the shared gate, whose commands would run against this agent's current cluster. */
+    private static GateResult noOtherDisruption(JoinContext context) {
+        return StopGates.noOtherDisruption(context.record()).withAdvice(onMemberHost("etcd-agentctl lock"));
+    }
+
+    private static GateResult canAddLearner(JoinContext context) {
+        Optional<String> oldVersion = context.cluster()
+                .statuses()
+                .map(MemberStatus::version)
+                .filter(version -> EtcdVersion.parse(version)
+                        .filter(EtcdVersion::supportsLearners)
+                        .isEmpty())
+                .findFirst();
+        // A former member has no other way back, so it is added as a voter.
+        boolean returning =
+                context.host().hasDetected(context.cluster()) || context.host().monitors(context.cluster());
+        if (oldVersion.isPresent() && !returning) {
+            return fail(
+                    "The cluster runs etcd " + oldVersion.get()
+                            + ", which does not support learners, so a failed join could cause a loss of quorum.",
+                    "Upgrade the cluster to etcd 3.4 or later first.");
+        }
+        return context.permissionError()
+                .map(error -> fail(
+                        "Changing the membership requires the root role: " + error,
+                        "Configure this agent with the credentials of a user with that role, as described in etcd-agent(8).",
+                        CHECK_CONFIG))
+                .orElseGet(() -> pass("The agent is authorized to add a learner."));
+    }
+
+    /** Passes if this host has a unique name, and unique peer URLs that the other members can reach. */
+    private static GateResult uniqueMember(JoinContext context) {
+        ConfiguredMember local = context.host().configuredMember();
+        NextStep showSettings = new NextStep(
+                "To see where etcd is configured",
+                context.host().manualCommands().settings());
+        Optional<Member> replaced = context.replaced();
+        for (Member member : context.remainingMembers().all()) {
+            boolean sameName = member.name().equals(local.name()) && !member.equals(replaced.orElse(null));
+            if (sameName || local.sharesPeerUrl(member)) {
+                GateResult result = fail(
+                        member.label() + " already has the "
+                                + (local.sharesPeerUrl(member)
+                                        ? "peer URL " + local.joinUrls()
+                                        : "name " + local.name())
+                                + ".",
+                        "Set a unique name and initial-advertise-peer-urls on this host.",
+                        showSettings);
+                // For an unhealthy member, the others-healthy gate suggests --replace, which also resolves this
+                // conflict.
+                return context.cluster().isHealthy(member)
+                        ? result.withCause(GateId.NOT_A_MEMBER)
+                        : result.withCause(GateId.OTHERS_HEALTHY);
+            }
+        }
+        List<Member> others = context.remainingMembers().all();
+        List<Member> loopbackMembers = others.stream()
+                .filter(member -> isLoopbackOrWildcard(member.peerUrls()))
+                .toList();
+        if (isLoopbackOrWildcard(local.peerUrls()) && loopbackMembers.size() < others.size()) {
+            return fail(
+                    "The other members cannot reach this host at its peer URL " + local.joinUrls() + ".",
+                    "Set initial-advertise-peer-urls and listen-peer-urls to an address of this host.",
+                    showSettings);
+        }
+        if (!isLoopbackOrWildcard(local.peerUrls()) && !loopbackMembers.isEmpty()) {
+            return fail(
+                    "This host cannot reach " + labels(loopbackMembers) + " at a loopback peer URL.",
+                    "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
+                    GateMessages.runOn(loopbackMembers, "etcd-agentctl update-peer-url"));
+        }
+        if (local.name().equals(DEFAULT_NAME)
+                && replaced.filter(member -> member.name().equals(DEFAULT_NAME)).isEmpty()) {
+            return fail(
+                    "etcd has its default name on this host.", "Set a name that identifies this host.", showSettings);
+        }
+        return pass("This host will join as " + local.name() + " with the peer URL " + local.joinUrls() + ".");
+    }
+
+    /** Returns whether all URLs have a loopback or wildcard address, which other hosts cannot use. */
+    private static boolean isLoopbackOrWildcard(List<URI> urls) {
+        return urls.stream()
+                .allMatch(url -> EtcdSettings.isWildcard(url)
+                        || LOOPBACK_HOST.matcher(UrlHost.of(url)).matches());
+    }
+
+    private static GateResult peerConnectivity(JoinContext context) {
+        return context.peerErrors().isEmpty()
+                ? pass("This host can listen on its peer address, and the other members accept its connections.")
+                : fail(
+                                String.join(" ", context.peerErrors()),
+                                "Check listen-peer-urls and the firewalls. With TLS, the peer certificate must be issued by the cluster's peer CA and include this host's source address.",
+                                CHECK_CONFIG)
+                        .withCause(
+                                context.host().joinSupport() instanceof JoinSupport.Supported
+                                        ? GateId.UNIQUE_MEMBER
+                                        : GateId.ETCD_BINARY);
+    }
+}

@@ -1,0 +1,64 @@
+package io.etcdagent.daemon.decision.gates;
+
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationKind;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/** Allows etcd to be stopped or started only if the preflight for its next start passes. */
+public final class PreflightGate {
+
+    private PreflightGate() {}
+
+    /** Checks a restart. The gate is hard if the start is unsafe, and soft if it is only expected to fail. */
+    public static GateView checkRestart(PreflightReport report, Set<GateId> overrides) {
+        return evaluate(report, report.restartBlockers(), overrides);
+    }
+
+    /** Checks a start. Only an unsafe start is refused. Any other startup failure is reported by etcd itself. */
+    public static GateView checkStart(PreflightReport report) {
+        return evaluate(report, report.startBlockers(), Set.of());
+    }
+
+    /**
+     * Checks a recovery, a join or a rebuild, which cannot be completed if the new member does not start. These
+     * operations replace the old data and have their own gates for the peer URL.
+     */
+    public static GateView checkReplacement(PreflightReport report, OperationKind kind, Set<GateId> overrides) {
+        Set<Kind> ignoredKinds = EnumSet.of(
+                Kind.NO_DATA,
+                Kind.WRONG_DATA,
+                Kind.CLUSTER_REPLACED,
+                Kind.NO_DATABASE,
+                Kind.START_BLOCKED,
+                Kind.PEER_URL_MISMATCH);
+        if (kind == OperationKind.REBUILD) {
+            // A rebuilt cluster has no other members to be compatible with.
+            ignoredKinds.add(Kind.VERSION_SKEW);
+        }
+        return checkRestart(report.excluding(ignoredKinds), overrides);
+    }
+
+    private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers, Set<GateId> overrides) {
+        String evidence = report.summary(blockers);
+        if (blockers.isEmpty()) {
+            return GateView.pass(GateId.PREFLIGHT, evidence);
+        }
+        Map<Boolean, List<NextStep>> partitions = blockers.stream()
+                .flatMap(finding -> finding.nextSteps().stream())
+                .collect(Collectors.partitioningBy(step -> step.command() == null));
+        List<NextStep> manualSteps = partitions.getOrDefault(true, List.of());
+        String remedy = manualSteps.isEmpty() ? null : NextStep.join(manualSteps);
+        // No retry option: pasting the override would usually leave the member down.
+        return new GateResult(false, evidence, remedy, partitions.getOrDefault(false, List.of()), null, null)
+                .toView(GateId.PREFLIGHT, !report.startBlockers().isEmpty(), overrides);
+    }
+}

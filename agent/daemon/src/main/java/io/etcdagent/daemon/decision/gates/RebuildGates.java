@@ -1,0 +1,327 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.decision.gates.Gate.hard;
+import static io.etcdagent.daemon.decision.gates.Gate.soft;
+import static io.etcdagent.daemon.decision.gates.GateMessages.join;
+import static io.etcdagent.daemon.decision.gates.GateMessages.joinSentences;
+import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
+import static io.etcdagent.daemon.decision.gates.GateResult.fail;
+import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+
+import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+
+/** The gates for creating a new cluster from the data on this node. */
+public final class RebuildGates {
+
+    /** The gates in display order. {@link #checkLoss} follows if they pass. */
+    public static final List<Gate<RebuildContext>> GATES = List.of(
+            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
+            hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
+            hard(GateId.DATA_SOURCE, context -> dataSource(context.source())),
+            soft(GateId.INTACT_DATA, RebuildGates::intactData));
+
+    private RebuildGates() {}
+
+    /**
+     * The input of the rebuild gates.
+     *
+     * @param otherClusters the other clusters that this node's peers serve, by endpoint
+     * @param peers the other members in the member list, or else in etcd's settings, and those that only the local data has
+     * @param quorum the quorum of that list or those settings. Members that only the data has may have been removed, so they
+     *     must not raise it
+     * @param corruption the corruption found in the source; empty if there is none or it has not been checked yet
+     */
+    public record RebuildContext(
+            HealthObservation observation,
+            Map<URI, MemberList> otherClusters,
+            List<Peer> peers,
+            int quorum,
+            LocalState local,
+            DataSource source,
+            Lag lag,
+            WalState wal,
+            Optional<String> corruption,
+            ManualCommands manualCommands) {
+
+        /** Returns the number of committed entries that are known to be missing from the source. */
+        public long lostEntries() {
+            return lag.entries() + unappliedWrites();
+        }
+
+        private long unappliedWrites() {
+            return wal instanceof WalState.Backlog backlog ? backlog.committed() : 0;
+        }
+
+        /** Returns whether the peer has more data than the source, or is running and does not tell. */
+        private boolean mayBeNewer(Peer peer) {
+            return peer.isAliveButUnresponsive()
+                    || peer.revision().orElse(0) > source.revision()
+                    || peer.commitIndex().orElse(0) > lag.sourceIndex().orElse(0);
+        }
+
+        private List<Peer> peers(Predicate<Peer> filter) {
+            return peers.stream().filter(filter).toList();
+        }
+
+        /** Returns whether the local voter counts as running, but is still starting or was stopped by the rebuild. */
+        private boolean isLocalVoterNotReady() {
+            return local.aliveVoter()
+                    && observation
+                            .unit()
+                            .filter(unit -> unit.isAwaitingReadiness() || unit.isDown())
+                            .isPresent();
+        }
+    }
+
+    /**
+     * Another member of the old cluster.
+     *
+     * @param commitIndex empty if the member returned no status
+     */
+    public record Peer(
+            String label,
+            String host,
+            boolean voter,
+            Liveness liveness,
+            OptionalLong commitIndex,
+            OptionalLong revision) {
+
+        private boolean isAliveButUnresponsive() {
+            return liveness == Liveness.ALIVE && commitIndex.isEmpty();
+        }
+
+        /** Returns the state of the peer as a sentence without a final period. */
+        public String describe() {
+            if (commitIndex.isPresent()) {
+                return label + " has index " + commitIndex.getAsLong()
+                        + (revision.isPresent() ? ", revision " + revision.getAsLong() : "");
+            }
+            return switch (liveness) {
+                case ALIVE -> label + " is running but does not report its status";
+                case DEAD -> label + " is down";
+                case UNKNOWN -> label + " is unreachable and may still be running";
+            };
+        }
+    }
+
+    /**
+     * The state of the local member before the rebuild stopped it.
+     *
+     * @param aliveVoter whether the member was a running voter
+     * @param revision the revision of its data; empty if it has no data
+     */
+    public record LocalState(boolean aliveVoter, OptionalLong revision) {}
+
+    /**
+     * The database file from which the new cluster is created.
+     *
+     * @param description the file and its revision, for messages
+     * @param index the consistent index
+     * @param members the members stored in the file
+     * @param error a sentence that explains why the file is unusable; empty if it is usable
+     */
+    public record DataSource(
+            String description, long revision, long index, List<Member> members, Optional<String> error) {
+
+        public static DataSource unreadable(String reason) {
+            return new DataSource("no data", 0, 0, List.of(), Optional.of(reason));
+        }
+
+        public Set<MemberId> memberIds() {
+            return members.stream().map(Member::id).collect(Collectors.toSet());
+        }
+
+        public boolean isReadable() {
+            // Even an empty store has revision 1.
+            return revision > 0;
+        }
+    }
+
+    /**
+     * The lag of the source behind the cluster, in Raft entries.
+     *
+     * @param sourceIndex the last entry in the source; empty if the source belongs to another cluster
+     * @param clusterIndex the highest commit index found in the high-water marks, the members and the WAL
+     */
+    public record Lag(OptionalLong sourceIndex, long clusterIndex) {
+
+        public long entries() {
+            return Math.max(0, clusterIndex - sourceIndex.orElse(0));
+        }
+    }
+
+    /** The writes in the local WAL that are missing from the database file. A restore reads only the database file. */
+    public sealed interface WalState {
+
+        /** The source is a backup, so the WAL is irrelevant. */
+        record NotUsed() implements WalState {}
+
+        /** The number of committed writes that are only in the WAL. etcd applies them when it starts. */
+        record Backlog(long committed) implements WalState {}
+
+        record Unreadable(String reason) implements WalState {}
+    }
+
+    /**
+     * Passes if neither this cluster nor a rebuilt successor is serving, and the running voters cannot form a quorum.
+     */
+    private static GateResult noQuorum(RebuildContext context) {
+        ClusterView cluster = context.observation().cluster();
+        if (cluster.clusterMismatch().isPresent()) {
+            return fail(cluster.clusterMismatch().get().describe());
+        }
+        if (!context.otherClusters().isEmpty()) {
+            return fail(
+                    "The peers of this node serve another cluster: "
+                            + OtherClusterDetector.describe(context.otherClusters()) + ".",
+                    "To discard that cluster, first stop etcd on its hosts. If it is unrelated, remove them from ETCD_INITIAL_CLUSTER and restart etcd-agent.");
+        }
+        if (cluster.quorum() == Quorum.SERVING) {
+            return fail(
+                    "The cluster has a quorum: linearizable reads succeed on " + labels(cluster.servingVoters()) + ".",
+                    "To restore the whole cluster from a backup, first stop etcd on all hosts.");
+        }
+        List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
+        long runningVoters = runningPeers.stream().filter(Peer::voter).count()
+                + (context.local().aliveVoter() ? 1 : 0);
+        if (runningVoters >= context.quorum()) {
+            String evidence = runningVoters + " voters are running, and the quorum is " + context.quorum()
+                    + ". They may be serving clients even though reads by this agent fail.";
+            // etcd reports readiness once it is part of a quorum, so a quorum that needs a starting member is unlikely
+            // to be serving. A peer that exits whenever the local member rejects it is running only after the stop.
+            if (runningVoters == context.quorum() && context.isLocalVoterNotReady()) {
+                return fail(
+                        evidence,
+                        new NextStep(
+                                        "To rebuild anyway, stop etcd",
+                                        context.manualCommands().stop())
+                                .onlyIf(Condition.QUORUM_LOST),
+                        Steps.rebuild("Then retry, with --backup if you used it", Optional.empty())
+                                .onlyIf(Condition.QUORUM_LOST));
+            }
+            return fail(evidence, "To rebuild anyway, first stop etcd on their hosts.");
+        }
+        return pass((cluster.quorum() == Quorum.LOST ? "The cluster has no quorum" : "This host reaches no quorum")
+                + " (voters: " + runningVoters + " running, " + context.quorum() + " required).");
+    }
+
+    private static GateResult dataSource(DataSource source) {
+        return source.error().isPresent()
+                ? fail(source.error().get(), "Run the rebuild on another host, or use a backup.")
+                : pass("The new cluster will be created from " + source.description() + ".");
+    }
+
+    /** This gate is soft because a partly corrupt copy may be the only one left. */
+    private static GateResult intactData(RebuildContext context) {
+        Optional<String> corruption = context.corruption();
+        if (corruption.isPresent()) {
+            return fail(
+                            "The data is corrupt: " + corruption.get() + ".",
+                            "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.")
+                    .withRetry(RetryOption.override(GateId.INTACT_DATA));
+        }
+        if (!context.source().isReadable()) {
+            return pass("There is no data to check (see data-source).");
+        }
+        return pass(
+                context.wal() instanceof WalState.NotUsed
+                        ? "No corruption was found in the backup."
+                        : "No corruption found so far. The data is checked after etcd stops.");
+    }
+
+    /**
+     * Passes if the request names every member that may have writes that the source lacks. That includes each voter
+     * that does not respond, whatever the local data shows: a leader acknowledges a write before its followers learn
+     * that it is committed. If there is no such member, the local one must be named, so that no rebuild is unconfirmed.
+     */
+    public static GateView checkLoss(RebuildContext context, String localName, OperationRequest request) {
+        List<String> members = new ArrayList<>();
+        List<String> findings = new ArrayList<>();
+        findings.add("Any writes after revision " + context.source().revision() + " will be lost");
+        Lag lag = context.lag();
+        if (lag.entries() > 0) {
+            findings.add("At least " + lag.entries() + " committed entries are missing"
+                    + (lag.sourceIndex().isPresent()
+                            ? ""
+                            : ": the source is from another cluster or from before a rebuild"));
+        }
+        for (Peer peer : context.peers()) {
+            if (context.mayBeNewer(peer) || (peer.voter() && peer.commitIndex().isEmpty())) {
+                members.add(peer.host());
+                findings.add(peer.describe());
+            }
+        }
+        Optional<String> localLoss = findLocalLoss(context);
+        localLoss.ifPresent(findings::add);
+        if (localLoss.isPresent() || members.isEmpty()) {
+            members.add(localName);
+        }
+        GateView gate = LossGate.check(members, joinSentences(findings), request);
+        return gate.passed() ? gate : withAlternative(gate, context);
+    }
+
+    private static Optional<String> findLocalLoss(RebuildContext context) {
+        if (context.wal() instanceof WalState.Unreadable unreadable) {
+            return Optional.of("The local WAL may have later writes, but cannot be read: " + unreadable.reason());
+        }
+        if (context.unappliedWrites() > 0) {
+            return Optional.of("Committed writes that are only in the local WAL: " + context.unappliedWrites());
+        }
+        long revision = context.local().revision().orElse(0);
+        if (revision > context.source().revision()) {
+            return Optional.of("The local member's data has revision " + revision);
+        }
+        return context.wal() instanceof WalState.NotUsed
+                ? Optional.of("The backup replaces any data of the local member")
+                : Optional.empty();
+    }
+
+    /** Adds the way to lose less, if there may be one. */
+    private static GateView withAlternative(GateView gate, RebuildContext context) {
+        // etcd applies its WAL even without a quorum, but a start does not help if the last one has failed.
+        boolean mayStart = !context.local().aliveVoter()
+                && context.observation()
+                        .unit()
+                        .filter(unit -> unit.isDown() && !unit.result().equals("exit-code"))
+                        .isPresent();
+        if (context.unappliedWrites() > 0 && mayStart) {
+            return gate.withNext(List.of(new NextStep(
+                    "To keep the writes in the WAL, start etcd before you retry",
+                    "systemctl start --no-block "
+                            + ShellWords.quote(context.manualCommands().unit()))));
+        }
+        List<Peer> newerPeers = context.peers(context::mayBeNewer);
+        if (!newerPeers.isEmpty()) {
+            return gate.withRemedy("A rebuild may lose less on: " + join(newerPeers, Peer::host) + ".");
+        }
+        return context.peers().isEmpty()
+                ? gate
+                : gate.withRemedy("Give up only members that are permanently lost. If they are running behind a"
+                        + " network fault or come back, two clusters will accept writes.");
+    }
+}

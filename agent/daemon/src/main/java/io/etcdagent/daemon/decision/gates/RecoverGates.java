@@ -1,0 +1,355 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.decision.gates.Gate.hard;
+import static io.etcdagent.daemon.decision.gates.Gate.soft;
+import static io.etcdagent.daemon.decision.gates.GateMessages.AWAIT_ELECTION;
+import static io.etcdagent.daemon.decision.gates.GateMessages.CHECK_CONFIG;
+import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
+import static io.etcdagent.daemon.decision.gates.GateResult.fail;
+import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember.Membership;
+import io.etcdagent.daemon.decision.gates.StopGates.LockState;
+import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ProcessLauncher;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/** The gates for removing and replacing the dead local member. */
+public final class RecoverGates {
+
+    private static final String RELOAD_SETTINGS_COMMAND = "systemctl restart etcd-agent";
+
+    /** The gates in display order. */
+    public static final List<Gate<RecoverContext>> GATES = List.of(
+            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
+            hard(GateId.CLUSTER_REACHABLE, RecoverGates::clusterReachable),
+            hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configuredMember(), context.cluster())),
+            hard(GateId.MEMBER_DEAD, context -> context.evaluateOthers(others -> memberDead(others, context))),
+            hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluateOthers(RecoverGates::quorumAfterStop)),
+            soft(GateId.NO_ALARM, context -> StopGates.noAlarm(context.cluster(), Set.of())),
+            hard(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(RecoverGates::noLearnerJoining)),
+            hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
+            hard(GateId.NO_OTHER_DISRUPTION, context -> StopGates.noOtherDisruption(context.record())),
+            hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())),
+            hard(GateId.ETCD_BINARY, RecoverGates::etcdBinary),
+            hard(GateId.DATA_DIRECTORY, context -> dataDirectory(context.data())),
+            hard(GateId.DISK_SPACE, context -> diskSpace(context.data())));
+
+    private RecoverGates() {}
+
+    /**
+     * The input of the recover gates.
+     *
+     * @param observation a fresh observation of the unit and the members
+     * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
+     */
+    public record RecoverContext(
+            HealthObservation observation,
+            LockState lock,
+            RecordState record,
+            Optional<ConfiguredMember> configuredMember,
+            JoinSupport joinSupport,
+            DataState data,
+
+            ManualCommands manualCommands) {
+
+        private ClusterView cluster() {
+            return observation.cluster();
+        }
+
+        /** Returns whether etcd is running on this host without serving, while the other voters form a quorum. */
+        private boolean isRunningOutsideQuorum() {
+            return observation.unit().filter(unit -> unit.mainPid() != 0).isPresent()
+                    && cluster().localMember().filter(cluster()::isServing).isEmpty()
+                    && cluster()
+                            .members()
+                            .filter(list -> cluster().servingVoters().size() >= list.quorum())
+                            .isPresent();
+        }
+
+        /** Evaluates a gate on the other members, and fails if they cannot be determined. */
+        private GateResult evaluateOthers(Function<OtherMembers, GateResult> evaluator) {
+            MemberList list = cluster().members().orElse(null);
+            if (list != null && configuredMember.isPresent()) {
+                Membership membership = configuredMember.get().findIn(list);
+                if (!(membership instanceof Membership.Ambiguous)) {
+                    return evaluator.apply(new OtherMembers(list, membership.entry(), cluster()));
+                }
+            }
+            return fail("Cannot determine the other members.").withCause(GateId.MEMBER_IDENTIFIED);
+        }
+    }
+
+    /** Whether the agent can run a temporary etcd with the unit's peer settings to create the new member's data. */
+    public sealed interface JoinSupport {
+
+        record Supported(Path program) implements JoinSupport {}
+
+        /** etcd cannot be run outside its unit, for example because it runs in a container. */
+        record Unsupported(String reason) implements JoinSupport {}
+
+        /** A user other than root could replace etcd's binary. */
+        record Untrusted(String reason) implements JoinSupport {}
+
+        /** The unit's settings cannot be read completely. */
+        record Unknown(String reason) implements JoinSupport {}
+
+        /** The member's name, peer URLs or directories differ from those that the agent read at startup. */
+        record SettingsChanged() implements JoinSupport {}
+    }
+
+    /** Whether the local data can be moved aside, and how much space is available for its replacement. */
+    public sealed interface DataState {
+
+        /**
+         * The data can be moved.
+         *
+         * @param paths the directories that hold old data, if any
+         * @param freeBytes the free bytes on the file system of the data directory
+         * @param requiredBytes the minimum bytes for the new data, including headroom
+         * @param snapshotFreeBytes the free bytes on the file system of the snapshot
+         * @param snapshotRequiredBytes the bytes required for the snapshot
+         */
+        record Movable(
+                List<Path> paths,
+                long freeBytes,
+                long requiredBytes,
+                long snapshotFreeBytes,
+                long snapshotRequiredBytes)
+                implements DataState {}
+
+        record Immovable(String reason, String remedy) implements DataState {}
+    }
+
+    /** Passes if the member list can be trusted. The local member need not be alive or listed. */
+    private static GateResult clusterReachable(RecoverContext context) {
+        ClusterView cluster = context.cluster();
+        return StopGates.checkMemberList(cluster)
+                .orElseGet(() -> pass("Cluster "
+                        + cluster.members().orElseThrow().clusterId().hex() + " has a quorum without this member."));
+    }
+
+    /** Passes if this node has exactly one entry in the member list, or if its entry was removed. */
+    private static GateResult memberIdentified(Optional<ConfiguredMember> configuredMember, ClusterView cluster) {
+        if (configuredMember.isEmpty() || configuredMember.get().peerUrls().isEmpty()) {
+            return fail("Cannot determine the name and peer URLs of the local etcd.", CHECK_CONFIG);
+        }
+        ConfiguredMember local = configuredMember.get();
+        if (cluster.members().isEmpty()) {
+            return fail("Cannot look up " + local.name() + ": no member list is available.")
+                    .withCause(GateId.CLUSTER_REACHABLE);
+        }
+        Membership membership = local.findIn(cluster.members().get());
+        if (membership instanceof Membership.Removed removed) {
+            return pass("The local member " + removed.id().hex()
+                    + " has already been removed. A new member would be added.");
+        }
+        if (membership instanceof Membership.Ambiguous ambiguous) {
+            return fail("Cannot identify the local member. " + ambiguous.reason());
+        }
+        Member entry = membership.entry().orElseThrow();
+        if (entry.isStarted()) {
+            return pass("The local member " + entry.label() + " would be replaced.");
+        }
+        return pass("This node is listed as the unstarted " + (entry.learner() ? "learner " : "voter ")
+                + entry.id().hex() + " from a previous attempt. That entry would be reused or replaced.");
+    }
+
+    /**
+     * Passes unless the member serves or may be serving. An etcd that runs in its unit is stopped, after which the
+     * member's ports must be closed. They are not if this host is a clone of the one that runs the member.
+     */
+    private static GateResult memberDead(OtherMembers others, RecoverContext context) {
+        ClusterView cluster = context.cluster();
+        String label = others.local().map(Member::label).orElse("The local member");
+        if (others.local().filter(cluster::isServing).isPresent()) {
+            return fail(
+                    label + " is serving requests.",
+                    new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop").optional());
+        }
+        Optional<MemberObservation> probe = others.local().map(Member::id).flatMap(cluster::observation);
+        if (probe.filter(MemberObservation::rejectsAgent).isPresent()) {
+            return fail(label + " rejects this agent, but may be serving other clients.");
+        }
+        UnitState unit = context.observation().unit().orElse(null);
+        if (unit == null) {
+            return StopGates.unitState(context.observation(), context.manualCommands())
+                    .withCause(GateId.UNIT_STATE);
+        }
+        if (!unit.isDown() && !unit.isAutoRestarting()) {
+            return pass(label + " is running but is not serving requests. It would be stopped.");
+        }
+        return probe.filter(member -> member.liveness() == Liveness.ALIVE).isPresent()
+                ? fail(
+                        "The unit is down, but a process is listening on the address of " + label + ".",
+                        "The member may be running outside its unit or on another host.",
+                        new NextStep("To find a local process", "ss -ltnp"))
+                : pass(label + " is not responding, and its unit state is " + unit.describe() + ".");
+    }
+
+    /**
+     * Passes if the other healthy voters form a quorum. The quorum then holds throughout the recovery: the removal does
+     * not increase the quorum size, a learner does not count toward it, and the promotion adds a healthy voter. A
+     * single other voter is enough if the local node is not a voter.
+     */
+    private static GateResult quorumAfterStop(OtherMembers others) {
+        List<Member> voters = others.voters();
+        if (others.hasQuorum()) {
+            return pass(others.describeQuorum());
+        }
+        if (voters.isEmpty()) {
+            return fail("This member is the only voter, so there is no other copy of the data to recover from.");
+        }
+        if (voters.size() < others.memberList().quorum()) {
+            return fail("The cluster has two voters. " + labels(voters)
+                    + " alone is not a quorum and cannot remove or add a member.");
+        }
+        return others.checkLostWrites()
+                .orElseGet(() -> fail(others.describeQuorum() + " " + others.describeUnhealthyVoters()));
+    }
+
+    /**
+     * Passes if no other member is joining. The new member joins as a learner, and etcd allows one learner at a time.
+     */
+    private static GateResult noLearnerJoining(OtherMembers others) {
+        List<Member> joiningMembers = others.all().stream()
+                .filter(member -> member.learner() || !member.isStarted())
+                .toList();
+        return StopGates.noMemberJoining(joiningMembers);
+    }
+
+    /** Passes if the other members agree on a leader other than the local member. */
+    private static GateResult oneLeader(OtherMembers others) {
+        Set<MemberId> leaders = Set.copyOf(others.leaders().values());
+        boolean localIsLeader = others.local().isPresent()
+                && leaders.equals(Set.of(others.local().get().id()));
+        return localIsLeader
+                ? fail("The other members still report this member as their leader.", AWAIT_ELECTION)
+                : StopGates.agreedLeader(others, GateId.QUORUM_AFTER_STOP);
+    }
+
+    /**
+     * While etcd is running, the agent reads the settings of that process. etcd must therefore be stopped before the
+     * agent can load changed settings.
+     */
+    private static GateResult etcdBinary(RecoverContext context) {
+        if (context.joinSupport() instanceof JoinSupport.SettingsChanged && context.isRunningOutsideQuorum()) {
+            return fail(
+                    "etcd is still running with its previous name, peer URLs or data directories.",
+                    new NextStep(
+                            "To stop it and apply the change to the agent",
+                            context.manualCommands().stop() + "; " + RELOAD_SETTINGS_COMMAND));
+        }
+        return etcdBinary(context.joinSupport(), manualSteps(context));
+    }
+
+    /** Passes if the agent can run etcd directly. Otherwise, lists the steps for a manual replacement. */
+    static GateResult etcdBinary(JoinSupport support, NextStep[] manualSteps) {
+        if (support instanceof JoinSupport.Supported supported) {
+            return pass("The agent can run " + supported.program() + " to copy the data from the other members.");
+        }
+        if (support instanceof JoinSupport.Unsupported unsupported) {
+            return fail(
+                    "The agent cannot run etcd to copy the data: " + unsupported.reason() + ".",
+                    "Add the member manually, with the ETCDCTL_* variables set for a healthy member.",
+                    manualSteps);
+        }
+        if (support instanceof JoinSupport.Untrusted untrusted) {
+            return fail("The agent cannot run etcd: " + untrusted.reason() + ".", ProcessLauncher.REMEDY + ".");
+        }
+        if (support instanceof JoinSupport.Unknown unknown) {
+            return fail("Cannot determine etcd's settings. " + unknown.reason() + ".", CHECK_CONFIG);
+        }
+        return fail(
+                "etcd's name, peer URLs or data directories have changed since the agent started.",
+                new NextStep("To apply the change to the agent", RELOAD_SETTINGS_COMMAND));
+    }
+
+    private static NextStep[] manualSteps(RecoverContext context) {
+        Optional<Member> entry = context.configuredMember()
+                .flatMap(member -> context.cluster()
+                        .members()
+                        .flatMap(list -> member.findIn(list).entry()));
+        return manualSteps(context.configuredMember(), entry, context.manualCommands());
+    }
+
+    /**
+     * Returns the steps of a manual replacement. The settings are changed before the data is moved, so that etcd cannot
+     * bootstrap a new cluster in between.
+     */
+    static NextStep[] manualSteps(
+            Optional<ConfiguredMember> configuredMember, Optional<Member> entry, ManualCommands commands) {
+        String name = configuredMember.map(ConfiguredMember::name).orElse("NAME");
+        String peerUrls = configuredMember.map(ConfiguredMember::joinUrls).orElse("URL");
+        List<NextStep> steps = new ArrayList<>();
+        steps.add(new NextStep("To stop etcd", commands.stop()));
+        entry.ifPresent(member -> steps.add(new NextStep(
+                "To remove the old member",
+                "etcdctl member remove " + member.id().hex())));
+        steps.add(new NextStep(
+                "To add the new member",
+                "etcdctl member add " + ShellWords.quote(name) + " --learner --peer-urls="
+                        + ShellWords.quote(peerUrls)));
+        steps.add(new NextStep(
+                "Configure etcd with the printed ETCD_INITIAL_* values, move 'member' out of its data directory, then run",
+                "systemctl start --no-block " + ShellWords.quote(commands.unit())));
+        steps.add(new NextStep(
+                "Once it has caught up, promote it by the ID that was printed", "etcdctl member promote ID"));
+        return steps.toArray(NextStep[]::new);
+    }
+
+    /** Passes if the data can be moved aside. The agent never deletes data. */
+    static GateResult dataDirectory(DataState data) {
+        if (data instanceof DataState.Immovable immovable) {
+            return fail("The data cannot be moved aside: " + immovable.reason() + ".", immovable.remedy());
+        }
+        List<Path> paths = ((DataState.Movable) data).paths();
+        return pass(
+                paths.isEmpty()
+                        ? "There is no data to move aside."
+                        : "The old data in "
+                                + paths.stream().map(Path::toString).collect(Collectors.joining(" and "))
+                                + " can be moved aside.");
+    }
+
+    /** Passes if there is room for the snapshot, and for the new data in addition to the old data. */
+    static GateResult diskSpace(DataState data) {
+        NextStep checkSpace = new NextStep("To check the free space", "df -h");
+        if (!(data instanceof DataState.Movable space)) {
+            return fail("Cannot determine the free space of the data directory.", checkSpace)
+                    .withCause(GateId.DATA_DIRECTORY);
+        }
+        String evidence = "The new data needs " + FileSize.format(space.requiredBytes())
+                + " in addition to the old data (" + FileSize.format(space.freeBytes()) + " free).";
+        if (space.snapshotRequiredBytes() > 0) {
+            evidence += " The snapshot needs " + FileSize.format(space.snapshotRequiredBytes()) + " ("
+                    + FileSize.format(space.snapshotFreeBytes()) + " free).";
+        }
+        return space.freeBytes() >= space.requiredBytes() && space.snapshotFreeBytes() >= space.snapshotRequiredBytes()
+                ? pass(evidence)
+                : fail(
+                        evidence,
+                        "Free up disk space on this node. Previous recoveries leave old data in the data directory (*.removed-*) and snapshots in the agent's state directory.",
+                        checkSpace);
+    }
+}

@@ -1,0 +1,251 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.decision.gates.Gate.hard;
+import static io.etcdagent.daemon.decision.gates.Gate.soft;
+import static io.etcdagent.daemon.decision.gates.GateMessages.CHECK_CONFIG;
+import static io.etcdagent.daemon.decision.gates.GateResult.fail;
+import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+
+import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.gates.StopGates.LockState;
+import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Scope;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.stream.Stream;
+
+/** The gates for permanently removing the local member ({@code leave}) or a dead remote member ({@code remove}). */
+public final class RemovalGates {
+
+    /** The gates of the {@code remove} command, in display order. */
+    public static final List<Gate<RemovalContext>> REMOVE = List.of(
+            hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
+            hard(GateId.MEMBER_IDENTIFIED, RemovalGates::remoteMemberIdentified),
+            hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.unit()))),
+            soft(GateId.HOST_LOST, context -> context.evaluate(RemovalGates::hostLost)),
+            hard(GateId.REMAINING_QUORUM, context -> context.evaluate(RemovalGates::remainingQuorum)),
+            hard(GateId.NO_ALARM, context -> context.evaluate(RemovalGates::acceptsWrites)),
+            hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
+            hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())));
+
+    /** The gates of the {@code leave} command that protect the cluster, in display order. */
+    public static final List<Gate<RemovalContext>> LEAVE = List.of(
+            hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
+            hard(GateId.MEMBER_IDENTIFIED, RemovalGates::memberIdentified),
+            hard(GateId.REMAINING_QUORUM, context -> context.evaluate(RemovalGates::remainingQuorum)),
+            soft(GateId.OTHERS_HEALTHY, context -> context.evaluate(RemovalGates::othersHealthy)),
+            soft(GateId.NO_ALARM, context -> StopGates.noAlarm(context.cluster(), Set.of())),
+            hard(GateId.ONE_LEADER, context -> context.evaluate(StopGates::oneLeader)),
+            soft(GateId.CAUGHT_UP, context -> context.evaluate(StopGates::caughtUp)),
+            hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
+            hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())));
+
+    private static final NextStep LIST_MEMBERS = new NextStep("To list the members", "etcd-agentctl members");
+
+    private RemovalGates() {}
+
+    /**
+     * The input of the removal gates.
+     *
+     * @param nameOrId the member to remove
+     * @param record the disruption record, which is treated as owned if it belongs to that member
+     * @param unit the name of etcd's unit, used in remedies
+     */
+    public record RemovalContext(
+            ClusterView cluster, String nameOrId, LockState lock, RecordState record, String unit) {
+
+        /** Evaluates a gate on the members that would remain, and fails if they cannot be determined. */
+        private GateResult evaluate(Function<OtherMembers, GateResult> evaluator) {
+            Optional<Member> member = findMember(cluster, nameOrId);
+            if (member.isEmpty() || cluster.isListStale()) {
+                return fail("Cannot determine the remaining members.")
+                        .withCause(cluster.isListStale() ? GateId.CLUSTER_REACHABLE : GateId.MEMBER_IDENTIFIED);
+            }
+            return evaluator.apply(new OtherMembers(cluster.members().orElseThrow(), member, cluster));
+        }
+    }
+
+    /** Returns the member with the given name or ID, unless there is none or more than one. */
+    public static Optional<Member> findMember(ClusterView cluster, String nameOrId) {
+        List<Member> matches = findMatches(cluster, nameOrId);
+        return matches.size() == 1 ? Optional.of(matches.get(0)) : Optional.empty();
+    }
+
+    private static List<Member> findMatches(ClusterView cluster, String nameOrId) {
+        return cluster.members().map(list -> list.findByNameOrId(nameOrId)).orElse(List.of());
+    }
+
+    private static GateResult clusterReachable(RemovalContext context) {
+        ClusterView cluster = context.cluster();
+        return cluster.describeOtherClusters()
+                .map(conflict -> fail(conflict))
+                .or(() -> StopGates.checkMemberList(cluster))
+                .orElseGet(() -> pass(
+                        "Cluster " + cluster.members().orElseThrow().clusterId().hex() + " has a quorum."));
+    }
+
+    private static GateResult memberIdentified(RemovalContext context) {
+        List<Member> matches = findMatches(context.cluster(), context.nameOrId());
+        if (matches.isEmpty()) {
+            return fail("No member has the name or ID " + context.nameOrId() + ".", LIST_MEMBERS)
+                    .withCause(GateId.CLUSTER_REACHABLE);
+        }
+        if (matches.size() > 1) {
+            return fail(
+                    "Several members have that name: " + GateMessages.labels(matches) + ". Specify an ID instead.",
+                    LIST_MEMBERS);
+        }
+        return pass("The member to remove is " + matches.get(0).label() + ".");
+    }
+
+    private static GateResult remoteMemberIdentified(RemovalContext context) {
+        Optional<Member> member = findMember(context.cluster(), context.nameOrId());
+        return member.isPresent() && member.equals(context.cluster().localMember())
+                ? fail(member.get().label() + " is the local member.", Steps.LEAVE.withPurpose("To remove it"))
+                : memberIdentified(context);
+    }
+
+    private static GateResult memberDead(OtherMembers others, String unit) {
+        Member member = others.local().orElseThrow();
+        ClusterView cluster = others.cluster();
+        if (cluster.liveness(member) != Liveness.ALIVE) {
+            return pass(member.label() + " is not responding.");
+        }
+        NextStep stopEtcd = new NextStep(
+                        "If that host has no agent",
+                        ManualCommands.systemd(unit).stop())
+                .on(member.hostName())
+                .optional();
+        if (cluster.status(member.id()).isEmpty()) {
+            return fail(
+                    "A process is listening at the address of " + member.label() + ".",
+                    Steps.LEAVE.withPurpose("If it is that member").on(member.hostName()),
+                    stopEtcd);
+        }
+        return fail(member.label() + " is running.", Steps.LEAVE.withPurpose("").on(member.hostName()), stopEtcd)
+                .withCause(GateId.MEMBER_IDENTIFIED);
+    }
+
+    /**
+     * A host that is powered off cannot be distinguished from a partitioned one, so the operator must confirm the loss.
+     * A member that never started has no data to lose.
+     */
+    static GateResult hostLost(OtherMembers others) {
+        Member member = others.local().orElseThrow();
+        if (!member.isStarted()) {
+            return pass(member.label() + " has never started.");
+        }
+        return switch (others.cluster().liveness(member)) {
+            case DEAD -> pass("The host of " + member.label() + " refuses connections on all of its etcd ports.");
+            case ALIVE -> pass("The host of " + member.label() + " is reachable.");
+            case UNKNOWN ->
+                fail(
+                                "The host of " + member.label()
+                                        + " is unreachable, so its etcd may still be running behind a network partition.",
+                                "Override this gate if the host is permanently lost. A removed member cannot rejoin with its data.")
+                        .withRetry(RetryOption.override(GateId.HOST_LOST));
+        };
+    }
+
+    /**
+     * Passes unless a NOSPACE alarm blocks the restart lock. Clearing the alarm requires all members to be healthy, so
+     * a dead member must first be removed without the lock.
+     */
+    private static GateResult acceptsWrites(OtherMembers others) {
+        if (others.cluster().alarms().stream().noneMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
+            return pass("No NOSPACE alarm is active.");
+        }
+        return fail("The NOSPACE alarm prevents the agent from taking the restart lock.");
+    }
+
+    /** Unlike a stop, a removal also reduces the quorum size, so a two-member cluster can shrink without an outage. */
+    private static GateResult remainingQuorum(OtherMembers others) {
+        Member member = others.local().orElseThrow();
+        if (others.voters().isEmpty()) {
+            return fail(
+                    member.label() + " is the last voter, so its removal would destroy the cluster.",
+                    "Add another member first.");
+        }
+        OtherMembers remaining =
+                new OtherMembers(others.memberList().without(member.id()), Optional.empty(), others.cluster());
+        return remaining.hasQuorum()
+                ? pass(remaining.describeQuorum())
+                : fail(remaining.describeQuorum() + " " + others.describeUnhealthyVoters());
+    }
+
+    private static GateResult othersHealthy(OtherMembers others) {
+        GateResult result = StopGates.othersHealthy(others);
+        return result.passed() ? result : result.withCause(GateId.REMAINING_QUORUM);
+    }
+
+    /** A variant of the stop gate for operations that may reuse the disruption record of the affected member. */
+    static GateResult noOtherDisruption(RecordState record) {
+        return record instanceof RecordState.Owned
+                ? pass("No other member is down for maintenance.")
+                : StopGates.noOtherDisruption(record);
+    }
+
+    /** Checks whether the agent can control the unit. */
+    public static GateView checkUnit(HealthObservation observation, ManualCommands manualCommands) {
+        return StopGates.unitState(observation, manualCommands).toView(GateId.UNIT_STATE);
+    }
+
+    /**
+     * Checks whether the local unit runs the leaving member. Otherwise a misconfigured agent would remove one member
+     * and stop another.
+     *
+     * @param dataOwner the member ID in the local WAL, or empty if the WAL is missing or corrupt
+     */
+    public static GateView checkSameMember(
+            ClusterView cluster,
+            MemberId leaving,
+            Optional<ConfiguredMember> configured,
+            Optional<MemberId> dataOwner) {
+        Optional<MemberId> entryWithLocalUrl = cluster.members().stream()
+                .flatMap(list -> list.members().stream())
+                .filter(entry -> configured.isPresent()
+                        && !Collections.disjoint(
+                                entry.peerUrls(), configured.get().peerUrls()))
+                .map(Member::id)
+                .findFirst();
+        Optional<MemberId> otherMember = Stream.of(
+                        dataOwner,
+                        entryWithLocalUrl,
+                        configured
+                                .flatMap(member -> member.findMismatchedEntry(cluster))
+                                .map(Member::id))
+                .flatMap(Optional::stream)
+                .filter(id -> !id.equals(leaving))
+                .findFirst();
+        if (otherMember.isEmpty()) {
+            return GateView.pass(GateId.SAME_MEMBER, "The local member is " + cluster.label(leaving) + ".");
+        }
+        return GateView.fail(
+                GateId.SAME_MEMBER,
+                "The agent monitors member " + cluster.label(leaving) + ", but etcd's data or settings belong to "
+                        + cluster.label(otherMember.get()) + ".",
+                CHECK_CONFIG,
+                removeFromAnotherHost(cluster.find(leaving).isPresent() ? leaving : otherMember.get()));
+    }
+
+    /** Returns the alternative to {@code leave} for a host on which the agent cannot move the data aside. */
+    public static NextStep removeFromAnotherHost(MemberId member) {
+        return Steps.remove("Alternatively, stop and disable etcd here. To remove the member", member)
+                .on(Scope.HEALTHY_HOST)
+                .optional();
+    }
+}

@@ -1,0 +1,472 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.decision.gates.Gate.hard;
+import static io.etcdagent.daemon.decision.gates.Gate.soft;
+import static io.etcdagent.daemon.decision.gates.GateMessages.AWAIT_CATCH_UP;
+import static io.etcdagent.daemon.decision.gates.GateMessages.AWAIT_ELECTION;
+import static io.etcdagent.daemon.decision.gates.GateMessages.CHECK_CONFIG;
+import static io.etcdagent.daemon.decision.gates.GateMessages.MEMBERS_COMMAND;
+import static io.etcdagent.daemon.decision.gates.GateMessages.SHOW_LOCK;
+import static io.etcdagent.daemon.decision.gates.GateMessages.join;
+import static io.etcdagent.daemon.decision.gates.GateMessages.joinSentences;
+import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
+import static io.etcdagent.daemon.decision.gates.GateResult.fail;
+import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+
+import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.TlsAdvice;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+
+/**
+ * The gates for stopping the local etcd. They evaluate the other members, so an unhealthy local member may be restarted
+ * as long as the other members have a quorum without it. {@link RecoverGates} and {@link StartGates} reuse some of
+ * them.
+ */
+public final class StopGates {
+
+    /** The gates in display order. */
+    public static final List<Gate<StopContext>> GATES = List.of(
+            hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.manualCommands())),
+            hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
+            hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
+            hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersHealthy)),
+            hard(
+                    GateId.QUORUM_AFTER_STOP,
+                    context -> context.evaluateOthers(others -> quorumAfterStop(others, context.allowOutage()))),
+            soft(GateId.NO_ALARM, context -> noAlarm(context.cluster(), Set.of())),
+            soft(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(StopGates::noLearnerJoining)),
+            hard(GateId.ONE_LEADER, context -> context.evaluateOthers(StopGates::oneLeader)),
+            soft(GateId.CAUGHT_UP, context -> context.evaluateOthers(StopGates::caughtUp)),
+            soft(GateId.STABLE_QUORUM, context -> context.evaluateOthers(StopGates::stableQuorum)),
+            hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
+            hard(GateId.LOCK_AVAILABLE, context -> lockAvailable(context.lock())),
+            hard(GateId.SAME_MEMBER, context -> context.evaluateOthers(others -> sameMember(others, context))));
+
+    /**
+     * The maximum lag of a voter, in Raft entries. Statuses are read milliseconds apart and a busy cluster commits
+     * about 10,000 entries per second, so a lag of a few hundred is noise. etcd starts to reject requests at a lag of
+     * 5000 (maxGapBetweenApplyAndCommitIndex in v3_server.go).
+     */
+    private static final long MAX_LAG = 1000;
+
+    private StopGates() {}
+
+    /**
+     * The input of the stop gates.
+     *
+     * @param observation a fresh observation of the unit and the members
+     * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
+     * @param expectedMemberId the member for which the operation was requested; empty in a dry run
+     * @param allowOutage whether the operator accepts an outage of a cluster with one or two voters
+     */
+    public record StopContext(
+            HealthObservation observation,
+            LockState lock,
+            RecordState record,
+            Optional<ConfiguredMember> configuredMember,
+            Optional<MemberId> expectedMemberId,
+            boolean allowOutage,
+            ManualCommands manualCommands) {
+
+        private ClusterView cluster() {
+            return observation.cluster();
+        }
+
+        /** Evaluates a gate on the other members, and fails if they cannot be determined. */
+        private GateResult evaluateOthers(Function<OtherMembers, GateResult> evaluator) {
+            Optional<Member> local = cluster().localMember();
+            if (local.isEmpty()) {
+                return fail("Cannot determine the other members.").withCause(GateId.CLUSTER_REACHABLE);
+            }
+            return evaluator.apply(new OtherMembers(cluster().members().orElseThrow(), local, cluster()));
+        }
+    }
+
+    /** The state of the restart lock, relative to the operation that checks the gates. */
+    public sealed interface LockState {
+
+        /**
+         * This operation holds the lock.
+         *
+         * @param remaining the remaining validity on the holder's monotonic clock; negative once it has expired
+         * @param required the validity that the next step requires
+         */
+        record Held(Duration remaining, Duration required) implements LockState {}
+
+        /** The lock is free. Only a dry run observes this state. */
+        record Free() implements LockState {}
+
+        record HeldByOther(String description) implements LockState {}
+
+        record Unknown(String reason) implements LockState {}
+    }
+
+    /** The state of the disruption record, relative to the operation that checks the gates. */
+    public sealed interface RecordState {
+
+        record None() implements RecordState {}
+
+        /** The record belongs to this operation. */
+        record Owned(String operation) implements RecordState {}
+
+        /** This operation wrote the record, but it was removed externally. */
+        record Removed(String operation) implements RecordState {}
+
+        record OwnedByOther(String description, String host) implements RecordState {}
+
+        record Unknown(String reason) implements RecordState {}
+
+        /** Maps {@link None} to {@link Removed}, for an operation that has already written its record. */
+        default RecordState expectWrittenBy(String operation) {
+            return this instanceof None ? new Removed(operation) : this;
+        }
+    }
+
+    /** Passes if systemd reports the unit's state. Otherwise the agent could not stop or start the unit either. */
+    static GateResult unitState(HealthObservation observation, ManualCommands manualCommands) {
+        NextStep checkUnit = new NextStep("To check the unit", manualCommands.status());
+        if (observation.unit().isEmpty()) {
+            return fail(describeUnitError(observation), checkUnit);
+        }
+        UnitState unit = observation.unit().get();
+        return unit.activeState() == UnitState.ActiveState.UNKNOWN
+                ? fail("The etcd unit is in an unrecognized state (" + unit.subState() + ").", checkUnit)
+                : pass(unit.describe("The etcd unit") + ".");
+    }
+
+    static String describeUnitError(HealthObservation observation) {
+        return "Cannot read the state of the etcd unit: " + observation.unitFailureMessage() + ".";
+    }
+
+    /**
+     * Passes if the member list can be trusted and contains the local member, and all responses are from one cluster.
+     */
+    static GateResult clusterReachable(ClusterView cluster) {
+        Optional<GateResult> failure = cluster.describeOtherClusters()
+                .map(conflict -> fail(conflict))
+                .or(() -> checkClientTls(cluster))
+                .or(() -> checkMemberList(cluster));
+        if (failure.isPresent()) {
+            return failure.get();
+        }
+        MemberList list = cluster.members().orElseThrow();
+        if (cluster.localId().isEmpty()) {
+            return fail("The local etcd has not responded yet, so its member ID is unknown.");
+        }
+        Optional<Member> local = cluster.localMember();
+        if (local.isEmpty()) {
+            return fail("The local member " + cluster.localId().get().hex() + " is not in the member list of cluster "
+                    + list.clusterId().hex() + ": " + labels(list.members()) + ".");
+        }
+        List<MemberStatus> statuses = cluster.statuses().toList();
+        if (statuses.isEmpty()) {
+            return fail("No member responded.");
+        }
+        List<MemberStatus> mismatches = statuses.stream()
+                .filter(status -> !status.clusterId().equals(list.clusterId()))
+                .toList();
+        if (!mismatches.isEmpty()) {
+            String details = join(
+                    mismatches,
+                    status -> status.memberId().hex() + " belongs to "
+                            + status.clusterId().hex());
+            return fail(
+                    "The member list is from cluster " + list.clusterId().hex() + ", but " + details + ".",
+                    new NextStep("To find the member with the wrong data or URL", MEMBERS_COMMAND));
+        }
+        return pass(statuses.size() + " of " + list.members().size() + " members of cluster "
+                + list.clusterId().hex() + " are reachable.");
+    }
+
+    private static Optional<GateResult> checkClientTls(ClusterView cluster) {
+        return cluster.isMajorityFailingTls()
+                ? TlsAdvice.forClients(cluster).map(advice -> fail(advice.cause()))
+                : Optional.empty();
+    }
+
+    /**
+     * Returns a failure unless a quorum currently confirms the member list and the list belongs to the recorded
+     * cluster. The other gates count the members in this list, so a stale list or another cluster's list would
+     * invalidate them. The check also fails if this agent cannot parse a high-water record, because that record may
+     * indicate a rollback.
+     */
+    static Optional<GateResult> checkMemberList(ClusterView cluster) {
+        if (cluster.clusterMismatch().isPresent()) {
+            return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe()));
+        }
+        if (cluster.members().isEmpty()) {
+            return Optional.of(fail("Cannot read the member list from any member, and there is no cached copy."));
+        }
+        if (cluster.isListStale()) {
+            return Optional.of(fail((cluster.quorum() == Quorum.SERVING
+                            ? "The members disagree."
+                            : cluster.quorum().describe())
+                    + " The member list was last confirmed " + cluster.listAge().toSeconds() + " s ago."));
+        }
+        return cluster.dataLoss()
+                .describeUnsupportedKey()
+                .map(reason -> fail(reason, InvalidValueScanner.COMPARE_VERSIONS));
+    }
+
+    /** An unstarted member can increase the quorum size without being able to vote. */
+    private static GateResult allMembersStarted(OtherMembers others) {
+        List<Member> members = others.memberList().members();
+        List<Member> unstartedMembers =
+                members.stream().filter(member -> !member.isStarted()).toList();
+        return unstartedMembers.isEmpty()
+                ? pass("All " + members.size() + " members have joined.")
+                : fail("Added but never started: " + labels(unstartedMembers) + ".")
+                        .withCause(GateId.NO_OTHER_DISRUPTION);
+    }
+
+    /** The local member is not checked, because it may need a restart to become healthy. */
+    static GateResult othersHealthy(OtherMembers others) {
+        if (others.unhealthyVoters().isEmpty()) {
+            return pass(
+                    others.voters().isEmpty()
+                            ? "There is no other voter."
+                            : "Healthy: " + labels(others.voters()) + ".");
+        }
+        return fail(others.describeUnhealthyVoters());
+    }
+
+    /**
+     * Passes if the other voters form a quorum. That is impossible with one or two voters, so the operator may accept
+     * an outage instead. All other voters must still be healthy, so that the start restores the quorum.
+     */
+    private static GateResult quorumAfterStop(OtherMembers others, boolean allowOutage) {
+        if (others.hasQuorum()) {
+            return pass(others.describeQuorum());
+        }
+        int voterCount = others.memberList().voters().size();
+        boolean outageUnavoidable =
+                voterCount > 0 && voterCount <= 2 && others.unhealthyVoters().isEmpty();
+        if (!outageUnavoidable) {
+            return fail(others.describeQuorum());
+        }
+        return allowOutage
+                ? pass(others.describeQuorum() + " The operator accepted an outage until this member has restarted.")
+                : fail(
+                                others.describeQuorum()
+                                        + " The cluster would be unavailable until this member has restarted.",
+                                "With fewer than three voters, an outage cannot be avoided.")
+                        .withRetry(new RetryOption("--allow-outage", null));
+    }
+
+    /**
+     * Passes if no alarm is active in the cluster.
+     *
+     * @param toleratedKinds the kinds of alarms to ignore
+     */
+    static GateResult noAlarm(ClusterView cluster, Set<String> toleratedKinds) {
+        if (cluster.alarmsFailure().isPresent()) {
+            return fail("Cannot read the alarms: " + cluster.alarmsFailure().get() + ".")
+                    .withCause(GateId.CLUSTER_REACHABLE);
+        }
+        if (cluster.alarms().isEmpty()) {
+            return pass("No alarm is active.");
+        }
+        String alarms = join(cluster.alarms(), alarm -> alarm.kind() + " on " + cluster.label(alarm.member()));
+        return cluster.alarms().stream().allMatch(alarm -> toleratedKinds.contains(alarm.kind()))
+                ? pass("Active alarms that do not affect this member: " + alarms + ".")
+                : fail("Active alarms: " + alarms + ".");
+    }
+
+    /** A learner puts load on the leader while it catches up, and its promotion changes the quorum size. */
+    private static GateResult noLearnerJoining(OtherMembers others) {
+        return noMemberJoining(others.memberList().members().stream()
+                .filter(member -> member.learner()
+                        || others.status(member).map(MemberStatus::learner).orElse(false))
+                .toList());
+    }
+
+    static GateResult noMemberJoining(List<Member> joiningMembers) {
+        if (joiningMembers.isEmpty()) {
+            return pass("No other member is joining.");
+        }
+
+        return fail("Members that have not finished joining: " + labels(joiningMembers) + ".")
+                // If a disruption record exists, an agent is adding the member and the operator must not intervene.
+                .withCause(GateId.NO_OTHER_DISRUPTION);
+    }
+
+    static GateResult oneLeader(OtherMembers others) {
+        return others.all().isEmpty() ? pass("There is no other member.") : agreedLeader(others, GateId.OTHERS_HEALTHY);
+    }
+
+    /**
+     * Passes if all other responding members report the same leader, and that leader is a listed voter.
+     *
+     * @param unreachableCause the gate that reports unreachable members
+     */
+    static GateResult agreedLeader(OtherMembers others, GateId unreachableCause) {
+        Map<Member, MemberId> leaders = others.leaders();
+        if (leaders.isEmpty()) {
+            return fail("Cannot determine the leader: no other member responded.")
+                    .withCause(unreachableCause);
+        }
+        MemberId leaderId = leaders.values().iterator().next();
+        if (leaders.values().stream().allMatch(MemberId::isNone)) {
+            String members = join(leaders.keySet(), Member::label);
+            return fail(members + (leaders.size() == 1 ? " has" : " have") + " no leader.", AWAIT_ELECTION);
+        }
+        if (leaderId.isNone() || !Set.of(leaderId).containsAll(leaders.values())) {
+            String reports = join(
+                    leaders.entrySet(),
+                    entry -> entry.getKey().label() + " reports "
+                            + (entry.getValue().isNone()
+                                    ? "none"
+                                    : entry.getValue().hex()));
+            return fail("The other members do not agree on a leader: " + reports + ".", AWAIT_ELECTION);
+        }
+        Member leader = others.memberList().find(leaderId).orElse(null);
+        if (leader == null || leader.learner()) {
+            return fail(
+                    "The reported leader " + leaderId.hex() + " is not a voter in the member list.", AWAIT_ELECTION);
+        }
+        return pass("The leader is " + leader.label() + (others.isLocal(leader) ? ", the local member." : "."));
+    }
+
+    /**
+     * Passes if no other voter lags by more than {@link #MAX_LAG}. While the local member is down, a lagging voter
+     * would delay all writes, as well as the reads that it serves.
+     */
+    static GateResult caughtUp(OtherMembers others) {
+        long commitIndex = others.cluster().maxCommitIndex();
+        List<String> problems = new ArrayList<>();
+        int unreachableCount = 0;
+        for (Member member : others.voters()) {
+            Optional<MemberStatus> status = others.status(member);
+            if (status.isEmpty()) {
+                unreachableCount++;
+            }
+            // 0 means that the field was not sent: etcd 3.3 does not report the applied index.
+            long appliedIndex = status.map(MemberStatus::raftAppliedIndex).orElse(0L);
+            if (appliedIndex == 0) {
+                problems.add(member.label() + " reports no applied index");
+            } else if (commitIndex - appliedIndex > MAX_LAG) {
+                problems.add(member.label() + " is " + (commitIndex - appliedIndex)
+                        + " entries behind the commit index " + commitIndex + " (limit: " + MAX_LAG + ")");
+            }
+        }
+        if (problems.isEmpty()) {
+            return pass("Every other voter is within " + MAX_LAG + " entries of the commit index " + commitIndex + ".");
+        }
+        GateResult result = fail(joinSentences(problems), AWAIT_CATCH_UP);
+        return problems.size() == unreachableCount ? result.withCause(GateId.OTHERS_HEALTHY) : result;
+    }
+
+    /** Passes unless the quorum would depend on a flapping voter, which may be healthy at the moment. */
+    private static GateResult stableQuorum(OtherMembers others) {
+        ClusterView cluster = others.cluster();
+        List<Member> flapping =
+                others.voters().stream().filter(cluster::isFlapping).toList();
+        if (flapping.isEmpty()) {
+            return pass("No other voter is flapping.");
+        }
+        if (others.voters().size() - flapping.size() >= others.memberList().quorum()) {
+            return pass("The quorum does not depend on the flapping voters: " + labels(flapping) + ".");
+        }
+        Member member = flapping.get(0);
+        return fail(cluster.connectivity().describeFlapping(member).orElseThrow() + " The quorum would depend on it.");
+    }
+
+    /** Passes if no other member is down for maintenance. */
+    static GateResult noOtherDisruption(RecordState record) {
+        if (record instanceof RecordState.None) {
+            return pass("There is no disruption record.");
+        }
+        if (record instanceof RecordState.Owned owned) {
+            return pass("The disruption record belongs to this operation, " + owned.operation() + ".");
+        }
+        if (record instanceof RecordState.Removed removed) {
+            return fail(
+                    "The disruption record of operation " + removed.operation()
+                            + " was removed, so other members could be stopped at the same time.",
+                    new NextStep("To see who removed it, run on each node", "journalctl -u etcd-agent -g ' -> '"));
+        }
+        if (record instanceof RecordState.OwnedByOther other) {
+            // If the cluster is split, the owner may belong to the other cluster and cannot remove this record.
+            return fail(other.description() + ".").withCause(GateId.CLUSTER_REACHABLE);
+        }
+        return fail("Cannot read the disruption record: " + ((RecordState.Unknown) record).reason() + ".", SHOW_LOCK)
+                .withCause(GateId.CLUSTER_REACHABLE);
+    }
+
+    /**
+     * Passes if this operation holds the restart lock long enough for its next step or, in a dry run, if the lock is
+     * free.
+     */
+    static GateResult lockAvailable(LockState lock) {
+        if (lock instanceof LockState.Held held) {
+            String evidence =
+                    "The restart lock is valid for another " + held.remaining().toMillis() + " ms (required: "
+                            + held.required().toMillis() + " ms).";
+            return held.remaining().compareTo(held.required()) >= 0
+                    ? pass(evidence)
+                    : fail(
+                            evidence + " Its lease was not renewed in time.",
+                            new NextStep("To check for slow members", MEMBERS_COMMAND));
+        }
+        if (lock instanceof LockState.Free) {
+            return pass("The restart lock is free.");
+        }
+        if (lock instanceof LockState.HeldByOther holder) {
+            return fail(
+                    "The restart lock is held by " + holder.description() + ".",
+                    "A new operation would wait for the lock.",
+                    SHOW_LOCK);
+        }
+        return fail("Cannot read the restart lock: " + ((LockState.Unknown) lock).reason() + ".", SHOW_LOCK)
+                .withCause(GateId.CLUSTER_REACHABLE);
+    }
+
+    /**
+     * Passes if the member at the local endpoint matches both the local unit's member and the operation's target. The
+     * other gates exclude the member at the local endpoint. If the endpoint pointed to a remote member, the stop would
+     * take down a member that those gates had counted toward the quorum.
+     */
+    private static GateResult sameMember(OtherMembers others, StopContext context) {
+        ClusterView cluster = context.cluster();
+        MemberId localId = others.local().orElseThrow().id();
+        String label = cluster.label(localId);
+        Optional<Member> unitMember = context.configuredMember().flatMap(member -> member.findMismatchedEntry(cluster));
+        if (unitMember.isPresent()) {
+            return fail(
+                    "The member at the local endpoint is " + label + ", but the local unit runs "
+                            + unitMember.get().label() + ", so the safety checks would apply to the wrong member.",
+                    CHECK_CONFIG,
+                    new NextStep(
+                                    "Set ETCD_AGENT_ENDPOINT to the member on this host, then run",
+                                    "systemctl restart etcd-agent")
+                            .optional());
+        }
+        MemberId expectedId = context.expectedMemberId().orElse(localId);
+        if (!expectedId.equals(localId)) {
+            return fail(
+                    "The member at the local endpoint is " + label + ", but this operation is for "
+                            + cluster.label(expectedId) + ".",
+                    new NextStep("To check ETCD_AGENT_ENDPOINT", "etcd-agent --check-config"));
+        }
+        return pass("The local member is " + label + ".");
+    }
+}

@@ -1,0 +1,21 @@
+/**
+ * The preconditions of operations. The {@link StopGates} must pass before etcd is stopped, the {@link StartGates}
+ * verify a member after its start, and the remaining gates guard membership changes, rebuilds and the clearing of the
+ * NOSPACE alarm. Gates are pure functions; the operations collect their input.
+ *
+ * <p>A restart checks its gates four times, because the cluster can change in between:
+ *
+ * <ol>
+ *   <li>On request, so that a restart that cannot succeed is refused immediately.
+ *   <li>After acquiring the restart lock, which may be much later. Nothing is changed until all stop gates pass.
+ *   <li>Immediately before the stop. Another member may have failed while the restart transferred leadership, wrote the
+ *       disruption record and armed the rescue timer. This check protects the quorum; the first two only avoid restarts
+ *       that would have to be aborted.
+ *   <li>After the start. The disruption record is removed only when all start gates pass, so no other member is stopped
+ *       before this one is healthy.
+ * </ol>
+ */
+@NullMarked
+package io.etcdagent.daemon.decision.gates;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,260 @@
+package io.etcdagent.daemon.decision.nextstart;
+
+import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Checks that etcd will find the local member's data. Without a WAL, etcd either bootstraps an empty cluster with the
+ * old cluster ID, or rejoins as a voter that has lost its log. Not thread-safe.
+ */
+final class DataCheck {
+
+    private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
+
+    private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
+    private static final String MOVED_DATA_REMEDY =
+            "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop first";
+
+    private final AtomicFile lastWalDirectory;
+    private final Volumes volumes;
+    private final Predicate<Path> isHidden;
+
+    /**
+     * Creates the check without performing any I/O.
+     *
+     * @param lastWalDirectory stores the last known WAL directory. If a wrapper starts etcd, this is the only way to
+     *     locate the data while etcd is stopped
+     * @param isHidden tests whether the agent's sandbox may be hiding a path
+     */
+    DataCheck(AtomicFile lastWalDirectory, Volumes volumes, Predicate<Path> isHidden) {
+        this.lastWalDirectory = lastWalDirectory;
+        this.volumes = volumes;
+        this.isHidden = isHidden;
+    }
+
+    List<PreflightFinding> check(NextStart nextStart, ClusterView cluster) {
+        try {
+            return inspect(nextStart, cluster);
+        } catch (IOException e) {
+            // etcd runs as the same user and would exit with the same error. The finding must not block a recovery.
+            return List.of(new PreflightFinding(
+                    Kind.NO_DATABASE,
+                    "Cannot read etcd's data: " + e + ".",
+                    "Check the disk and the owner of the data directory"));
+        }
+    }
+
+    private List<PreflightFinding> inspect(NextStart nextStart, ClusterView cluster) throws IOException {
+        Path configuredWal = nextStart.settings().walDirectory().value();
+        Optional<Path> runningWal = nextStart
+                .runningSettings()
+                .map(settings -> settings.walDirectory().value());
+        if (isHidden.test(configuredWal)) {
+            return List.of(notChecked("the agent's sandbox hides " + configuredWal));
+        }
+        DataDirectory data =
+                new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.of(configuredWal));
+        // Any data below the bare mount point is outdated, or was created by an etcd that started without the volume.
+        Optional<String> missingVolume =
+                volumes.findMissing(nextStart.settings().storageDirectories());
+        if (missingVolume.isPresent()) {
+            return List.of(notMounted(missingVolume.get(), nextStart));
+        }
+        Optional<String> blockReason = data.startBlockReason();
+        if (blockReason.isPresent()) {
+            return List.of(startBlocked(data, blockReason.get()));
+        }
+        if (!nextStart.isComplete()) {
+            return checkWithWrapper(nextStart, runningWal.orElse(configuredWal));
+        }
+        if (!hasWal(configuredWal)) {
+            return isAddedManually(nextStart.settings(), cluster)
+                    ? List.of()
+                    : List.of(noData(nextStart, configuredWal, runningWal));
+        }
+        if (runningWal.isPresent() && hasWal(runningWal.get()) && !Files.isSameFile(runningWal.get(), configuredWal)) {
+            return List.of(new PreflightFinding(
+                    Kind.WRONG_DATA,
+                    "etcd would start with the data in " + configuredWal + ", but its current data is in "
+                            + runningWal.get() + ".",
+                    MOVED_DATA_REMEDY));
+        }
+        List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
+        Path databaseFile = databaseFile(nextStart.settings());
+        if (Files.notExists(databaseFile)) {
+            // With a separate WAL directory, this means that the data directory is lost or not mounted.
+            findings.add(new PreflightFinding(
+                    nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
+                    "The database file " + databaseFile + " does not exist.",
+                    CHECK_PATH_REMEDY));
+        }
+        return findings;
+    }
+
+    private PreflightFinding notMounted(String mountPoint, NextStart nextStart) {
+        // A running etcd would keep using the files that the mount hides.
+        String stop = nextStart.runningSettings().isPresent()
+                ? "systemctl stop " + ShellWords.quote(nextStart.unit()) + " && "
+                : "";
+        return new PreflightFinding(
+                Kind.VOLUME_NOT_MOUNTED,
+                "etcd's data was on a volume at " + mountPoint + ", which is not mounted.",
+                List.of(
+                        new NextStep(
+                                "To mount it and check again",
+                                stop + "mount " + ShellWords.quote(mountPoint) + " && etcd-agentctl diagnose"),
+                        volumes.forgetStep()));
+    }
+
+    private static PreflightFinding startBlocked(DataDirectory data, String reason) {
+        return new PreflightFinding(
+                Kind.START_BLOCKED,
+                "The directory " + data.inhibitorPath() + " prevents etcd from starting. " + reason,
+                List.of(NextStep.diagnose()));
+    }
+
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal) throws IOException {
+        Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
+        if (hasWal(expectedWal)) {
+            if (!expectedWal.equals(lastKnownWal.orElse(null))) {
+                save(expectedWal);
+            }
+            return List.of();
+        }
+        if (lastKnownWal.isEmpty()) {
+            return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
+        }
+        return hasWal(lastKnownWal.get())
+                ? List.of()
+                : List.of(noData(nextStart, lastKnownWal.get(), Optional.empty()));
+    }
+
+    private void save(Path directory) {
+        try {
+            // Write only as the owner of the state directory. A manual check run as root would leave a file that the
+            // agent cannot read.
+            if (Files.getOwner(lastWalDirectory.path().resolveSibling("."))
+                    .getName()
+                    .equals(System.getProperty("user.name"))) {
+                lastWalDirectory.write(directory + "\n");
+            }
+        } catch (IOException e) {
+            log.debug("Cannot save the location of the WAL: {}", e.toString());
+        }
+    }
+
+    private static boolean hasWal(Path directory) throws IOException {
+        LocalData data = LocalData.read(directory);
+        if (data.isUnreadable()) {
+            throw new IOException("cannot open the WAL in " + directory);
+        }
+        return !data.isAbsent();
+    }
+
+    /** Returns whether an operator has added this node to the cluster manually and configured etcd to join. */
+    private static boolean isAddedManually(EtcdSettings settings, ClusterView cluster) {
+        List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
+        return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
+                && !cluster.isListStale()
+                && members(cluster)
+                        .anyMatch(member -> !member.isStarted()
+                                && member.peerUrls().stream().anyMatch(urls::contains));
+    }
+
+    private static Stream<Member> members(ClusterView cluster) {
+        return cluster.members().stream().flatMap(list -> list.members().stream());
+    }
+
+    private static PreflightFinding noData(NextStart nextStart, Path directory, Optional<Path> runningWal)
+            throws IOException {
+        String message = "There is no data in " + directory + ", so etcd could bootstrap an empty cluster.";
+        if (runningWal.isPresent() && hasWal(runningWal.get())) {
+            return new PreflightFinding(
+                    Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", MOVED_DATA_REMEDY);
+        }
+        String checkPath = CHECK_PATH_REMEDY
+                + (nextStart.isComplete()
+                        ? ""
+                        : ". If the data was moved, run: systemctl start " + ShellWords.quote(nextStart.unit()));
+        return new PreflightFinding(Kind.NO_DATA, message, checkPath);
+    }
+
+    /**
+     * Checks that the data belongs to this member. With another cluster's data, etcd would serve the wrong data to
+     * clients. With another member's data, that member could vote twice.
+     */
+    private static List<PreflightFinding> checkOwner(DataDirectory data, NextStart nextStart, ClusterView cluster) {
+        Path directory = data.walPath();
+        // Without readable metadata, etcd exits harmlessly.
+        LocalData local = LocalData.read(directory);
+        if (local.isForeignTo(cluster)) {
+            return List.of(new PreflightFinding(
+                    Kind.WRONG_DATA,
+                    "The data in " + directory + " belongs to cluster "
+                            + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "
+                            + cluster.members().orElseThrow().clusterId().hex() + ".",
+                    "Check data-dir and the mounted disk"));
+        }
+        List<URI> urls =
+                nextStart.settings().urls("initial-advertise-peer-urls").value();
+        Member owner = local.findOwner(cluster).orElse(null);
+        boolean localIdDiffers = !cluster.localId().map(local::belongsTo).orElse(true);
+        return owner != null && owner.peerUrls().stream().noneMatch(urls::contains) && localIdDiffers
+                ? List.of(new PreflightFinding(
+                        Kind.WRONG_DATA,
+                        "The data in " + directory + " belongs to another member, " + owner.label() + ".",
+                        "Check data-dir and the mounted disk"))
+                : List.of();
+    }
+
+    /**
+     * Returns the cluster version from the database file, or empty if the file is missing or corrupt. The cluster
+     * version cannot increase while this member is down or runs an older version, so the value is accurate even without
+     * a quorum.
+     */
+    static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
+        try {
+            return MvccStore.read(databaseFile(settings), MvccStore::clusterVersion)
+                    .value()
+                    .flatMap(EtcdVersion::parse);
+        } catch (IOException | CorruptionException e) {
+            log.debug("Cannot read the cluster version from the database file: {}", e.toString());
+            return Optional.empty();
+        }
+    }
+
+    private static Path databaseFile(EtcdSettings settings) {
+        return MemberFiles.databaseFile(settings.dataDirectory().value());
+    }
+
+    private static PreflightFinding notChecked(String reason) {
+        return new PreflightFinding(
+                Kind.NOT_CHECKED,
+                "etcd's data was not checked: " + reason + ".",
+                "Make sure that the data is in place before etcd starts");
+    }
+}

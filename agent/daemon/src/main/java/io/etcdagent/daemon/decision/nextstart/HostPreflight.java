@@ -1,0 +1,381 @@
+package io.etcdagent.daemon.decision.nextstart;
+
+import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.settings.ConfigFile;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.host.files.PathLookup;
+import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.host.systemd.ProcessLauncher;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.protocol.ShellWords;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** The preflight for an etcd that runs on this host. Thread-safe. */
+public final class HostPreflight implements Preflight {
+
+    /** Visible only to the unit that loads the credentials (LoadCredential=). */
+    private static final Path CREDENTIALS = Path.of("/run/credentials");
+
+    /** The directories that etcd-agent.service hides from the agent (ProtectHome=, PrivateTmp=). */
+    public static final List<Path> SANDBOXED_DIRECTORIES = Stream.of("/home", "/root", "/run/user", "/tmp", "/var/tmp")
+            .map(Path::of)
+            .toList();
+
+    /** The time for all runs of etcd in one check. The guard must decide within 10 seconds. */
+    private static final Duration VALIDATION_TIMEOUT = Duration.ofSeconds(5);
+
+    /** Reads the unit's current definition. */
+    public interface NextStartReader {
+        NextStart read() throws UnitException;
+    }
+
+    private final NextStartReader reader;
+
+    private final List<Path> sandboxedDirectories;
+    private final Time time;
+    private final ProcessLauncher launcher;
+    private final EtcdValidator validator;
+    private final CertificateCheck certificateCheck;
+    private final DataCheck dataCheck;
+    private @Nullable NextStart lastDefinition;
+
+    /**
+     * Creates the preflight without performing any I/O.
+     *
+     * @param agentCa the CA file that the agent uses to verify its member
+     * @param sandboxedDirectories the directories whose contents may be hidden from this process
+     */
+    public HostPreflight(
+            NextStartReader reader,
+            Path stateDirectory,
+            Optional<Path> agentCa,
+            List<Path> sandboxedDirectories,
+            ProcessLauncher launcher,
+            Time time) {
+        this.reader = reader;
+
+        this.sandboxedDirectories = sandboxedDirectories;
+        this.time = time;
+        this.launcher = launcher;
+        this.validator = new EtcdValidator(launcher, this::isHidden);
+        this.certificateCheck = new CertificateCheck(agentCa, this::isHidden);
+        this.dataCheck = new DataCheck(
+                new AtomicFile(stateDirectory.resolve("wal-directory")),
+                Volumes.ofData(stateDirectory),
+                this::isHidden);
+    }
+
+    @Override
+    public PreflightReport check(ClusterView cluster) {
+        // The wait for a concurrent check counts too.
+        return check(cluster, time.after(VALIDATION_TIMEOUT));
+    }
+
+    /** Each part reports its own failure as a note, so that it cannot hide the findings of the others. */
+    private synchronized PreflightReport check(ClusterView cluster, Deadline deadline) {
+        List<PreflightFinding> findings = new ArrayList<>();
+        Optional<PreflightReport.PeerSettings> peerSettings = Optional.empty();
+        try {
+            NextStart nextStart = reader.read();
+            lastDefinition = nextStart;
+            findings.addAll(checkUnit(nextStart));
+            findings.addAll(ForceNewClusterCheck.check(nextStart));
+            findings.addAll(dataCheck.check(nextStart, cluster));
+            if (nextStart.isComplete()) {
+                peerSettings = peerSettings(nextStart);
+                findings.addAll(checkPeerUrls(nextStart, cluster));
+                findings.addAll(checkIgnoredSettings(nextStart));
+                findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
+            }
+            findings.addAll(checkWithEtcd(nextStart, cluster, deadline));
+        } catch (UnitException e) {
+            String remedy = "Run: etcd-agent --check-config";
+            findings.add(
+                    e.kind() == UnitException.Kind.OTHER
+                            ? new PreflightFinding(
+                                    Kind.NOT_CHECKED, "Cannot check etcd's next start: " + e.getMessage() + ".", remedy)
+                            : new PreflightFinding(Kind.SETTINGS_REJECTED, e.getMessage() + ".", remedy));
+            if (e.kind() == UnitException.Kind.OTHER && lastDefinition != null) {
+                // A held-down start is retried, so a single timeout of systemd would otherwise let it through.
+                findings.addAll(ForceNewClusterCheck.check(lastDefinition));
+                findings.addAll(dataCheck.check(lastDefinition, cluster));
+            }
+        }
+        findings.addAll(checkNotRebuilt(cluster));
+        if (cluster.mayLackLocalWrites()) {
+            findings.add(new PreflightFinding(
+                    Kind.CLUSTER_ROLLED_BACK,
+                    "The cluster has lost writes that this member may have, so it could serve other data or erase later writes.",
+                    List.of()));
+        }
+        return new PreflightReport(findings, peerSettings);
+    }
+
+    /**
+     * Returns whether the sandbox may be hiding a path or the target of a link in it. A path is not hidden if its
+     * top-level directory under the sandboxed root is visible.
+     */
+    private boolean isHidden(Path path) {
+        try {
+            return PathLookup.entries(path).stream()
+                    .map(Path::normalize)
+                    .filter(entry -> entry.startsWith(CREDENTIALS)
+                            || sandboxedDirectories.stream().anyMatch(root -> root.equals(entry.getParent())))
+                    .anyMatch(entry -> !Files.exists(entry));
+        } catch (IOException e) {
+            // A loop of links fails in the same way for etcd.
+            return false;
+        }
+    }
+
+    private List<PreflightFinding> checkUnit(NextStart nextStart) {
+        List<PreflightFinding> findings = new ArrayList<>();
+        if (nextStart.reloadNeeded()) {
+            findings.add(new PreflightFinding(
+                    Kind.NOT_CHECKED,
+                    "The files of " + nextStart.unit()
+                            + " have changed since systemd loaded them. Only the loaded version was checked.",
+                    "Run: systemctl daemon-reload"));
+        }
+        List<Path> environmentFiles = nextStart.sources().environmentFiles();
+        Optional<Path> configFile = EtcdSettings.of(
+                        nextStart.command(), nextStart.settings().workingDirectory())
+                .path("config-file")
+                .map(SourcedValue::value);
+        // With a wrapper, the config file path may refer to a container's file system.
+        boolean errorsAreCertain = environmentFiles.stream().anyMatch(file -> Files.notExists(file) && !isHidden(file))
+                || (nextStart.command().isEtcd()
+                        && Stream.concat(environmentFiles.stream(), configFile.stream())
+                                .noneMatch(this::isHidden));
+        String remedy = "Correct the file or the setting that refers to it: systemctl cat "
+                + ShellWords.quote(nextStart.unit());
+        for (ConfigProblem error : nextStart.errors()) {
+            findings.add(
+                    errorsAreCertain
+                            ? new PreflightFinding(Kind.SETTINGS_REJECTED, error.message() + ".", remedy)
+                            : notChecked(error.message()));
+        }
+        nextStart.unreadableFiles().forEach(problem -> findings.add(notChecked(problem.message())));
+        return findings;
+    }
+
+    private static PreflightFinding notChecked(String reason) {
+        return notChecked(reason, "Review changes to the settings manually");
+    }
+
+    private static PreflightFinding notChecked(String reason, String remedy) {
+        return new PreflightFinding(
+                Kind.NOT_CHECKED, "Skipped the validation of etcd's settings: " + reason + ".", remedy);
+    }
+
+    /**
+     * Checks that no rebuilt cluster has replaced this member's cluster. The old members could otherwise regain a
+     * quorum alongside the new cluster.
+     */
+    public static List<PreflightFinding> checkNotRebuilt(ClusterView cluster) {
+        return cluster.successor().stream()
+                .map(successor -> new PreflightFinding(
+                        Kind.CLUSTER_REPLACED,
+                        "This member's cluster has no quorum, and " + successor.describe()
+                                + " has replaced it, so a start could result in two clusters.",
+                        "To return to the old cluster, first stop etcd on the hosts of the new one"))
+                .toList();
+    }
+
+    /** Peers connect to a member only through the URLs in the member list. */
+    private static List<PreflightFinding> checkPeerUrls(NextStart nextStart, ClusterView cluster) {
+        Optional<Member> member = cluster.localMember();
+        if (member.isEmpty()) {
+            return List.of();
+        }
+        PeerUrlChange change =
+                PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
+        if (change != null && !change.isPossibleAlias()) {
+            return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), PeerUrlChange.NEXT_STEPS));
+        }
+        List<URI> listedUrls = member.get().peerUrls();
+        // Only a change is reported, because NAT or a proxy may explain an existing mismatch.
+        if (nextStart.runningSettings().isPresent()
+                && listensOn(nextStart.runningSettings().get(), listedUrls)
+                && !listensOn(nextStart.settings(), listedUrls)) {
+            return List.of(new PreflightFinding(
+                    Kind.PEER_URL_MISMATCH,
+                    "etcd would no longer listen on its peer URL " + joinUrls(listedUrls) + " ("
+                            + nextStart.settings().urls("listen-peer-urls").source() + ").",
+                    "Revert the setting"));
+        }
+        return List.of();
+    }
+
+    private static Optional<PreflightReport.PeerSettings> peerSettings(NextStart nextStart) {
+        EtcdSettings settings = nextStart.settings();
+        List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
+        boolean pending = nextStart
+                .runningSettings()
+                .filter(running ->
+                        !running.urls("initial-advertise-peer-urls").value().equals(urls))
+                .isPresent();
+        return settings.isSet("initial-advertise-peer-urls") && !urls.isEmpty()
+                ? Optional.of(new PreflightReport.PeerSettings(urls, listensOn(settings, urls), pending))
+                : Optional.empty();
+    }
+
+    private static boolean listensOn(EtcdSettings settings, List<URI> peerUrls) {
+        return settings.urls("listen-peer-urls").value().stream()
+                .anyMatch(listenUrl -> peerUrls.stream()
+                        .anyMatch(peerUrl -> peerUrl.getScheme().equals(listenUrl.getScheme())
+                                && UrlHost.port(peerUrl) == UrlHost.port(listenUrl)
+                                && (EtcdSettings.isWildcard(listenUrl)
+                                        || UrlHost.of(peerUrl).equals(UrlHost.of(listenUrl))
+                                        || !UrlHost.of(peerUrl).matches("[\\d.]+"))));
+    }
+
+    private static String joinUrls(List<URI> urls) {
+        return urls.stream().map(URI::toString).collect(Collectors.joining(","));
+    }
+
+    /** etcd ignores flags and variables if it has a config file (etcdmain/config.go). */
+    private static List<PreflightFinding> checkIgnoredSettings(NextStart nextStart) {
+        if (nextStart.configFile().isEmpty()) {
+            return List.of();
+        }
+        ConfigFile file = nextStart.configFile().get();
+        EtcdSettings commandSettings =
+                EtcdSettings.of(nextStart.command(), nextStart.settings().workingDirectory());
+        List<String> ignoredSettings = commandSettings.names().stream()
+                .filter(name -> commandSettings.isSet(name) && !name.equals("config-file"))
+                .filter(name -> !commandSettings
+                        .get(name)
+                        .orElseThrow()
+                        .value()
+                        .equals(file.settings().get(name)))
+                .map(name -> commandSettings.get(name).orElseThrow().source())
+                .toList();
+        List<PreflightFinding> findings = new ArrayList<>();
+        if (!ignoredSettings.isEmpty()) {
+            findings.add(new PreflightFinding(
+                    Kind.IGNORED_SETTINGS,
+                    "etcd uses a config file and therefore ignores " + String.join(", ", ignoredSettings) + ".",
+                    "Move them into " + file.path() + ", or remove them"));
+        }
+        if (!file.misplacedKeys().isEmpty()) {
+            findings.add(
+                    new PreflightFinding(
+                            Kind.IGNORED_SETTINGS,
+                            "etcd ignores " + String.join(", ", file.misplacedKeys()) + " in " + file.path() + ".",
+                            "Move TLS settings under client-transport-security or peer-transport-security. In both sections, the keys are cert-file, key-file and trusted-ca-file"));
+        }
+        return findings;
+    }
+
+    private List<PreflightFinding> checkWithEtcd(NextStart nextStart, ClusterView cluster, Deadline deadline) {
+        Path program = nextStart.program();
+        if (isHidden(program)) {
+            return List.of(notChecked("the agent's sandbox hides " + program));
+        }
+        // systemd may run a wrapper as root.
+        if (nextStart.command().isEtcd() ? !Files.isExecutable(program) : Files.notExists(program)) {
+            return List.of(new PreflightFinding(
+                    Kind.SETTINGS_REJECTED,
+                    "The program " + program + " does not exist or is not executable.",
+                    "Install it at that path"));
+        }
+        if (!nextStart.command().isEtcd()) {
+            return List.of(notChecked(nextStart.unit() + " runs etcd through " + program));
+        }
+        Optional<String> blocker = launcher.blocker(program);
+        if (blocker.isPresent()) {
+            return List.of(notChecked(blocker.get(), ProcessLauncher.REMEDY + ". recover and join require that"));
+        }
+        List<PreflightFinding> findings = new ArrayList<>();
+        try {
+            validator
+                    .version(nextStart, deadline)
+                    .filter(version -> !allMembersRunMinorVersion(version, cluster))
+                    .ifPresent(version -> clusterVersion(nextStart, cluster)
+                            .flatMap(clusterVersion -> checkVersion(program, version, clusterVersion))
+                            .ifPresent(findings::add));
+            if (nextStart.isComplete()) {
+                List<Path> files = CertificateCheck.files(nextStart.settings());
+                files.stream()
+                        .filter(this::isHidden)
+                        .findFirst()
+                        .ifPresent(file -> findings.add(notChecked("the agent's sandbox hides " + file)));
+                findings.addAll(validator.validate(nextStart, files, deadline));
+            }
+        } catch (IOException e) {
+            findings.add(notChecked(nextStart.settings().redact(String.valueOf(e.getMessage()))));
+        }
+        return findings;
+    }
+
+    /**
+     * Returns whether all responding members run this minor version. If so, the stored cluster version is irrelevant,
+     * because the data on disk may predate several upgrades.
+     */
+    private static boolean allMembersRunMinorVersion(EtcdVersion version, ClusterView cluster) {
+        Set<Optional<Integer>> minors = cluster.statuses()
+                .map(status -> EtcdVersion.parse(status.version()).map(EtcdVersion::minor))
+                .collect(Collectors.toSet());
+        return minors.equals(Set.of(Optional.of(version.minor())));
+    }
+
+    /** Returns the stored cluster version or, for a member without data, the oldest running version. */
+    private static Optional<EtcdVersion> clusterVersion(NextStart nextStart, ClusterView cluster) {
+        return DataCheck.storedClusterVersion(nextStart.settings())
+                // The data of another or a replaced cluster is moved aside before this node joins.
+                .filter(stored -> !LocalData.read(
+                                nextStart.settings().walDirectory().value())
+                        .isForeignTo(cluster))
+                .filter(stored -> cluster.successor().isEmpty())
+                // A new cluster reports 3.0 until its members have agreed on a version.
+                .filter(stored -> stored.minor() > 0)
+                .or(() -> cluster.statuses()
+                        .flatMap(status -> EtcdVersion.parse(status.version()).stream())
+                        .min(Comparator.naturalOrder()));
+    }
+
+    /**
+     * Checks for version skew. etcd does not prevent skipping a minor version, and the older members then panic on
+     * messages from the upgraded member.
+     */
+    static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion clusterVersion) {
+        int minorsAhead = version.minor() - clusterVersion.minor();
+        if (version.major() == clusterVersion.major() && (minorsAhead == 0 || minorsAhead == 1)) {
+            return Optional.empty();
+        }
+        String currentVersion = clusterVersion.major() + "." + clusterVersion.minor();
+        return Optional.of(new PreflightFinding(
+                Kind.VERSION_SKEW,
+                program + " is etcd " + version + ", but the cluster version is " + currentVersion
+                        + (minorsAhead < 0
+                                ? ", which an older etcd cannot join."
+                                : ", and skipping a minor version can crash the other members."),
+                "Install etcd " + currentVersion + " or " + clusterVersion.major() + "." + (clusterVersion.minor() + 1)
+                        + " as " + program));
+    }
+}

@@ -1,0 +1,54 @@
+package io.etcdagent.daemon.decision.nextstart;
+
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.Notice;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The changes that etcd will pick up only when it restarts.
+ *
+ * @param reasons one clause for each change
+ * @param error the problem that may have prevented changes from being detected, with its remedy
+ */
+public record PendingRestart(List<String> reasons, Optional<Notice> error) {
+
+    /** The ID of the health check. */
+    public static final String CHECK_ID = "restart-pending";
+
+    public static final PendingRestart NONE = new PendingRestart(List.of(), Optional.empty());
+
+    static PendingRestart unknown(Notice error) {
+        return new PendingRestart(List.of(), Optional.of(error));
+    }
+
+    /** Returns whether a change was detected. If there is an {@link #error}, a change may have been missed. */
+    public boolean isPending() {
+        return !reasons.isEmpty();
+    }
+
+    /** Returns a one-line summary. */
+    public String describe() {
+        return isPending()
+                ? "Restart pending: " + String.join("; ", reasons) + "."
+                : error.map(notice -> "No result: " + notice.summary())
+                        .orElse("etcd is running with the current binary, settings and CA files.");
+    }
+
+    CheckView toView() {
+        CheckState state = isPending() ? CheckState.WARNING : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
+        return new CheckView(
+                CHECK_ID,
+                state,
+                describe(),
+                state == CheckState.UNKNOWN ? null : (double) reasons.size(),
+                null,
+                "count",
+                "etcd applies changes to its binary, settings and CA files only when it starts, which may be after a"
+                        + " crash or a reboot.",
+                isPending()
+                        ? "Restart the members that have changed: etcd-agentctl rolling-restart --if-required"
+                        : null);
+    }
+}

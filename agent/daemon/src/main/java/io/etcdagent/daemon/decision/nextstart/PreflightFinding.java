@@ -1,0 +1,78 @@
+package io.etcdagent.daemon.decision.nextstart;
+
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+
+/**
+ * A problem with etcd's next start.
+ *
+ * @param message a sentence that states the problem and its consequence
+ * @param nextSteps how to fix it
+ */
+public record PreflightFinding(Kind kind, String message, List<NextStep> nextSteps) {
+
+    /** Creates a finding that must be fixed manually. The remedy has no final period. */
+    public PreflightFinding(Kind kind, String message, String remedy) {
+        this(kind, message, List.of(NextStep.manual(remedy)));
+    }
+
+    /** Returns the next steps as one line. It has no final period, because it may end with a command. */
+    public String remedy() {
+        return NextStep.join(nextSteps);
+    }
+
+    /** The effect of a finding on the agent, most severe first. */
+    public enum Severity {
+        /** The start would provably damage the cluster or the data. Blocks starts and restarts. */
+        UNSAFE,
+        /** etcd would provably exit at startup, without damage. Blocks restarts unless overridden. */
+        FATAL,
+        /** The member is expected not to rejoin, but there is no proof. Blocks restarts unless overridden. */
+        PREDICTED,
+        /** etcd would start, but not as the operator intends. */
+        WARNING,
+        /** Part of the check was not possible. Blocks nothing. */
+        NOTE
+    }
+
+    public enum Kind {
+        FORCE_NEW_CLUSTER(Severity.UNSAFE),
+        VERSION_SKEW(Severity.UNSAFE),
+        VOLUME_NOT_MOUNTED(Severity.UNSAFE),
+        NO_DATA(Severity.UNSAFE),
+        WRONG_DATA(Severity.UNSAFE),
+        CLUSTER_REPLACED(Severity.UNSAFE),
+        CLUSTER_ROLLED_BACK(Severity.UNSAFE),
+        START_BLOCKED(Severity.UNSAFE),
+        SETTINGS_REJECTED(Severity.FATAL),
+        POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),
+        VALIDATION_CRASHED(Severity.PREDICTED),
+        INVALID_CERTIFICATE(Severity.PREDICTED),
+        NO_DATABASE(Severity.PREDICTED),
+        PEER_URL_MISMATCH(Severity.PREDICTED),
+        IGNORED_SETTINGS(Severity.WARNING),
+        NOT_CHECKED(Severity.NOTE);
+
+        private final Severity severity;
+
+        Kind(Severity severity) {
+            this.severity = severity;
+        }
+    }
+
+    public Severity severity() {
+        return kind.severity;
+    }
+
+    public boolean blocksStart() {
+        return severity() == Severity.UNSAFE;
+    }
+
+    boolean isProven() {
+        return blocksStart() || severity() == Severity.FATAL;
+    }
+
+    public boolean blocksRestart() {
+        return isProven() || severity() == Severity.PREDICTED;
+    }
+}

@@ -1,0 +1,84 @@
+package io.etcdagent.daemon.decision.nextstart;
+
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import java.net.URI;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/**
+ * The result of a preflight.
+ *
+ * @param findings the findings, most severe first
+ * @param peerSettings the peer settings of the next start, or empty if they are unknown or not set
+ */
+public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSettings> peerSettings) {
+
+    /**
+     * The address at which etcd expects its peers to connect.
+     *
+     * @param advertisedUrls etcd's {@code --initial-advertise-peer-urls}; never empty
+     * @param listening whether {@code --listen-peer-urls} covers one of these URLs
+     * @param pending whether the running etcd is known to have been started with other URLs
+     */
+    public record PeerSettings(List<URI> advertisedUrls, boolean listening, boolean pending) {}
+
+    /** The ID of the health check that shows a report. */
+    public static final String CHECK_ID = "preflight";
+
+    public static final PreflightReport PASSED = new PreflightReport(List.of());
+
+    public PreflightReport {
+        findings = findings.stream()
+                .distinct()
+                .sorted(Comparator.comparing(PreflightFinding::severity))
+                .toList();
+    }
+
+    public PreflightReport(List<PreflightFinding> findings) {
+        this(findings, Optional.empty());
+    }
+
+    /** Returns the findings that block a start. */
+    public List<PreflightFinding> startBlockers() {
+        return findings.stream().filter(PreflightFinding::blocksStart).toList();
+    }
+
+    /** Returns the findings that prove that the next start is harmful or that etcd will exit at startup. */
+    public List<PreflightFinding> provenBlockers() {
+        return findings.stream().filter(PreflightFinding::isProven).toList();
+    }
+
+    /** Returns the findings that block a restart. */
+    public List<PreflightFinding> restartBlockers() {
+        return findings.stream().filter(PreflightFinding::blocksRestart).toList();
+    }
+
+    /** Returns the messages of the given blockers or, if there are none, of all findings. */
+    public String summary(List<PreflightFinding> blockers) {
+        return findings.isEmpty()
+                ? "etcd's configuration, version, certificates and data are valid."
+                : (blockers.isEmpty() ? findings : blockers)
+                        .stream().map(PreflightFinding::message).collect(Collectors.joining(" "));
+    }
+
+    /** Joins the remedies of the findings, without a final period. */
+    public static String remedies(List<PreflightFinding> findings) {
+        return findings.stream().map(PreflightFinding::remedy).distinct().collect(Collectors.joining(". "));
+    }
+
+    /** Returns a copy without findings of the given kinds. */
+    public PreflightReport excluding(Set<Kind> kinds) {
+        return new PreflightReport(
+                findings.stream()
+                        .filter(finding -> !kinds.contains(finding.kind()))
+                        .toList(),
+                peerSettings);
+    }
+
+    public boolean has(Kind kind) {
+        return findings.stream().anyMatch(finding -> finding.kind() == kind);
+    }
+}

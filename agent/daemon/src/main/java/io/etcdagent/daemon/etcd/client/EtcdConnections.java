@@ -1,0 +1,29 @@
+package io.etcdagent.daemon.etcd.client;
+
+import java.net.URI;
+import java.time.Duration;
+
+/** A cache of connections, one per endpoint. All share an event loop and a TLS configuration. */
+public interface EtcdConnections extends AutoCloseable {
+
+    /**
+     * Returns the connection to an endpoint, which opens on first use. If the endpoint is unsupported, such as a Unix
+     * socket or https without a configured CA, every call on the connection fails.
+     */
+    EtcdConnection get(URI endpoint);
+
+    /** Probes the TCP port of a client or peer URL. Implementations without sockets return {@code UNKNOWN}. */
+    default PortState probePort(URI url, Duration timeout) {
+        return PortState.UNKNOWN;
+    }
+
+    /**
+     * Verifies that the endpoint accepts a new connection. Testing an established connection is not enough, because it
+     * keeps working after a certificate expires, the firewall rules change or the member runs out of file descriptors.
+     * The default implementation does nothing.
+     */
+    default void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {}
+
+    @Override
+    void close();
+}

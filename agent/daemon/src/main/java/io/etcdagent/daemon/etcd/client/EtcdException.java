@@ -1,0 +1,89 @@
+package io.etcdagent.daemon.etcd.client;
+
+import java.util.Objects;
+import java.util.Optional;
+import java.util.OptionalLong;
+import org.jspecify.annotations.Nullable;
+
+/** Thrown when a call to etcd fails. The message is a short cause that callers embed in their own messages. */
+public final class EtcdException extends Exception {
+
+    private static final long serialVersionUID = 1;
+
+    /** The failures that callers need to distinguish. */
+    public enum Kind {
+        /** The connection or TLS handshake failed. The call may or may not have been applied. */
+        UNREACHABLE,
+        /** The call timed out. It may or may not have been applied. */
+        TIMEOUT,
+        /** Authentication failed, or the user lacks a permission. */
+        PERMISSION_DENIED,
+        /** The lease or member does not exist, for example because the lease has expired. */
+        NOT_FOUND,
+        /** The revision has been compacted, or etcd canceled the watch. */
+        COMPACTED,
+        /** The NOSPACE alarm is active: etcd rejects puts and lease grants until it is disarmed. */
+        NO_SPACE,
+        /** The member has no leader, for example because it is partitioned. The call was definitely not applied. */
+        NO_LEADER,
+        /** A prefix has more keys or data than the agent reads at once. */
+        TOO_LARGE,
+        /** etcd returned any other error. The call was definitely not applied. */
+        REFUSED
+    }
+
+    private final Kind kind;
+    private final long oldestRevision;
+    private final @Nullable String remedy;
+
+    public EtcdException(Kind kind, String message) {
+        this(kind, message, null);
+    }
+
+    public EtcdException(Kind kind, String message, @Nullable Throwable cause) {
+        this(kind, message, cause, 0, null);
+    }
+
+    private EtcdException(
+            Kind kind, String message, @Nullable Throwable cause, long oldestRevision, @Nullable String remedy) {
+        super(message, cause);
+        this.kind = kind;
+        this.oldestRevision = oldestRevision;
+        this.remedy = remedy;
+    }
+
+    /** Returns a {@link Kind#PERMISSION_DENIED} error whose message ends with the remedy. */
+    static EtcdException permissionDenied(String message, String remedy, @Nullable Throwable cause) {
+        return new EtcdException(Kind.PERMISSION_DENIED, message + ". " + remedy, cause, 0, remedy);
+    }
+
+    /** Returns instructions for granting the missing permission, without a trailing period. */
+    public Optional<String> remedy() {
+        return Optional.ofNullable(remedy);
+    }
+
+    /** Returns a copy that carries the oldest revision available after a compaction, or 0 if unknown. */
+    public EtcdException withOldestRevision(long revision) {
+        return new EtcdException(kind, getMessage(), this, revision, remedy);
+    }
+
+    /** Returns the oldest available revision, if this is a compaction error and etcd reported it. */
+    public OptionalLong oldestRevision() {
+        return oldestRevision > 0 ? OptionalLong.of(oldestRevision) : OptionalLong.empty();
+    }
+
+    /** Returns the message, which is never null. */
+    @Override
+    public String getMessage() {
+        return Objects.requireNonNull(super.getMessage());
+    }
+
+    public Kind kind() {
+        return kind;
+    }
+
+    /** Returns the type of TLS handshake failure, or empty if the cause is not a TLS failure. */
+    public Optional<TlsFailure> tlsFailure() {
+        return TlsFailure.of(this);
+    }
+}

@@ -1,0 +1,62 @@
+package io.etcdagent.daemon.etcd.client;
+
+import java.io.IOException;
+import java.net.URI;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.LongSupplier;
+
+/** Creates the non-gRPC sockets used to communicate with etcd. Simulation tests override all methods. */
+public class Network {
+
+    /** A bound peer port that records which members connect to it. Not thread-safe. */
+    public interface PeerPort extends AutoCloseable {
+
+        /** Handles at most one connection per address, and returns the members that have sent a request so far. */
+        Set<MemberId> poll();
+
+        /** Returns the most recent connection error, such as a rejected certificate. */
+        Optional<String> lastError();
+
+        @Override
+        void close();
+    }
+
+    /**
+     * Creates an HTTP client.
+     *
+     * @param tls the TLS configuration for {@code https} endpoints
+     */
+    public EtcdHttp newHttpClient(Optional<ClientTls> tls, LongSupplier nanoClock) {
+        return new EtcdHttp(tls, nanoClock);
+    }
+
+    /**
+     * Verifies that a listen URL can be bound.
+     *
+     * @param checkPort false to check only the address, because the running etcd may hold the port
+     */
+    public void checkBind(URI listenUrl, boolean checkPort) throws IOException {
+        PeerListener.bind(listenUrl, checkPort ? UrlHost.port(listenUrl) : 0).close();
+    }
+
+    /** Returns whether the address of a URL belongs to this host. */
+    public final boolean isLocal(URI url) {
+        try {
+            checkBind(url, false);
+            return true;
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    /**
+     * Binds the addresses of the given listen URLs.
+     *
+     * @param identity required if a URL uses TLS
+     */
+    public PeerPort listen(List<URI> listenUrls, Optional<PeerListener.Identity> identity) throws IOException {
+        return PeerListener.open(listenUrls, identity);
+    }
+}

@@ -1,0 +1,424 @@
+package io.etcdagent.daemon.etcd.keyspace;
+
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchStream;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.KeyPage;
+import io.etcdagent.daemon.etcd.client.LeaseId;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.WatchBatch;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.PrefixSizes;
+import io.etcdagent.datadir.backend.SnapshotChecksum;
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.LeaseView;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.KeyResponse;
+import io.etcdagent.protocol.RolesView;
+import io.etcdagent.protocol.UsersView;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.List;
+import java.util.concurrent.Semaphore;
+
+/**
+ * Executes data queries and writes the results to an {@link Output}. If an {@link EtcdException} is thrown after the
+ * first write, the output is incomplete.
+ */
+public final class DataReader {
+
+    /**
+     * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
+     * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB
+     * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
+     * negligible memory, and a watch holds one 2 MiB response. In the worst case, three scans and two watches use 17.5
+     * MiB.
+     *
+     * <p>Watches have a separate limit, because they can run for days and must not starve other reads.
+     */
+    private static final int MAX_READS = 3;
+
+    /** See {@link #MAX_READS}. */
+    private static final int MAX_WATCHES = 2;
+
+    /** The memory budget for the per-prefix statistics. If it is exceeded, the smallest prefixes are merged. */
+    private static final long MAX_PREFIX_BYTES = 2 << 20;
+
+    private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(12);
+    private static final Duration SNAPSHOT_IDLE_TIMEOUT = Duration.ofSeconds(60);
+
+    private static final byte[] NO_RANGE_END = {};
+
+    /** A data query. */
+    public sealed interface Query {
+
+        /** Returns whether the read is serializable, which needs no quorum but may return stale data. */
+        default boolean stale() {
+            return true;
+        }
+    }
+
+    /**
+     * Lists keys.
+     *
+     * @param prefix the key prefix, which may be empty
+     * @param revision the revision to read at, or 0 for the current revision
+     * @param keysOnly whether to omit values and their sizes
+     * @param valueBytes the maximum number of bytes to return per value
+     */
+    @SuppressWarnings("ArrayRecordComponent") // The arrays are never compared or shared.
+    public record KeysQuery(byte[] prefix, long revision, boolean stale, boolean keysOnly, int valueBytes)
+            implements Query {}
+
+    /**
+     * Reads a single key, and writes it as a {@link KeyResponse}. See {@link KeysQuery} for the other parameters.
+     *
+     * @param key a non-empty key
+     */
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
+    public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
+
+    /**
+     * Aggregates key counts and sizes by prefix. See {@link KeysQuery} for the other parameters.
+     *
+     * @param depth the number of levels below the prefix
+     */
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
+    public record PrefixesQuery(byte[] prefix, int depth, long revision, boolean stale) implements Query {}
+
+    /**
+     * Lists all leases.
+     *
+     * @param stale whether to return only the lease IDs, which any member can provide. The details are available only
+     *     from the leader
+     */
+    public record LeasesQuery(boolean stale) implements Query {}
+
+    /**
+     * Streams changes until the client disconnects. See {@link KeysQuery} for the other parameters.
+     *
+     * @param revision the revision to start from, or 0 for new changes only
+     */
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
+    public record WatchQuery(byte[] prefix, long revision, int valueBytes) implements Query {}
+
+    /**
+     * Streams a member's database file, followed by its 32-byte SHA-256.
+     *
+     * @param member the member name or ID, or empty for the local member
+     */
+    public record SnapshotQuery(String member) implements Query {}
+
+    /** Thrown before anything is read when a concurrency limit is reached. */
+    public static final class TooManyReadsException extends Exception {
+
+        private static final long serialVersionUID = 1;
+
+        private TooManyReadsException(String message) {
+            super(message);
+        }
+    }
+
+    /** Resolves a member name or ID. An empty string selects the local member. */
+    public interface MemberFinder {
+
+        /**
+         * Returns a connection to the member.
+         *
+         * @throws EtcdException of kind {@link EtcdException.Kind#NOT_FOUND} if there is no such member
+         */
+        EtcdConnection find(String member) throws EtcdException;
+    }
+
+    private final EtcdFailover members;
+    private final MemberFinder finder;
+    private final PagePlanner.PageSizes sizes;
+    private final Semaphore readPermits = new Semaphore(MAX_READS);
+    private final Semaphore watchPermits = new Semaphore(MAX_WATCHES);
+
+    /**
+     * Creates a reader.
+     *
+     * @param members the members to read from, local member first
+     */
+    public DataReader(EtcdFailover members, MemberFinder finder) {
+        this(members, finder, PagePlanner.PageSizes.DEFAULT);
+    }
+
+    DataReader(EtcdFailover members, MemberFinder finder, PagePlanner.PageSizes sizes) {
+        this.members = members;
+        this.finder = finder;
+        this.sizes = sizes;
+    }
+
+    public void execute(Query query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        if (query instanceof KeysQuery keys) {
+            keys(keys, output);
+        } else if (query instanceof KeyQuery key) {
+            key(key, output);
+        } else if (query instanceof PrefixesQuery prefixes) {
+            prefixes(prefixes, output);
+        } else if (query instanceof LeasesQuery leases) {
+            leases(leases.stale(), output);
+        } else if (query instanceof WatchQuery watch) {
+            watch(watch, output);
+        } else if (query instanceof SnapshotQuery snapshot) {
+            snapshot(snapshot.member(), output);
+        }
+    }
+
+    void keys(KeysQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        PageRequest range = prefixRange(query.prefix(), query.revision(), query.stale(), query.keysOnly());
+        scan(
+                range,
+                output,
+                (scanner, lines) -> scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
+    }
+
+    void key(KeyQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), false);
+        runScanner(request, output, (scanner, lines) -> {
+            // Nothing is written before the result is known, so that a failure still gets an error status.
+            InspectHeader header = scanner.header();
+            if (scanner.scan((key, hasValue) -> lines.writeKeyResponse(header, key, hasValue, query.valueBytes()))
+                    == 0) {
+                lines.writeLine(new KeyResponse(header, null));
+                lines.flush();
+            }
+        });
+    }
+
+    /** Writes the statistics of each prefix, largest first. Each prefix is followed by its child prefixes. */
+    void prefixes(PrefixesQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (scanner, lines) -> {
+            PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_PREFIX_BYTES);
+            scanner.scan((key, hasValue) -> prefixSizes.add(
+                    key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
+            List<PrefixSizes.Size> prefixes = prefixSizes.finish();
+            for (PrefixSizes.Size prefixSize : prefixes) {
+                lines.writeLine(InspectLine.of(new PrefixSizeView(
+                        base64(prefixSize.prefix()),
+                        prefixSize.depth(),
+                        prefixSize.keys(),
+                        prefixSize.bytes(),
+                        prefixSize.latestRevision(),
+                        prefixSize.foldedCount() == 0 ? null : prefixSize.foldedCount())));
+            }
+            return prefixes.size();
+        });
+    }
+
+    void watch(WatchQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(watchPermits, () -> {
+            try (WatchStream changes = members.call(
+                    FIRST_PAGE_TIMEOUT,
+                    (member, timeout) -> member.openWatchStream(query.prefix(), query.revision(), timeout))) {
+                output.onDisconnect(changes::close);
+                WatchStream.WatchHeader header = changes.header();
+                JsonLinesWriter lines = new JsonLinesWriter(output);
+                lines.writeHeader(new InspectHeader(
+                        header.cluster().hex(), header.member().hex(), header.revision(), false));
+                while (true) {
+                    write(changes.next(), query.valueBytes(), lines);
+                }
+            }
+        });
+    }
+
+    /**
+     * Writes one batch of changes. This is a separate method so that the batch can be garbage collected while {@code
+     * watch} waits for the next one.
+     */
+    private static void write(WatchBatch changes, int valueBytes, JsonLinesWriter lines)
+            throws ClientDisconnectedException {
+        while (changes.next()) {
+            lines.writeEvent(changes, valueBytes);
+        }
+        lines.flush();
+    }
+
+    void leases(boolean stale, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(readPermits, () -> {
+            EtcdConnection member = members.call(FIRST_PAGE_TIMEOUT, (candidate, timeout) -> {
+                if (!stale) {
+                    candidate.linearizableRead(timeout);
+                }
+                return candidate;
+            });
+            List<LeaseId> leases = member.leases(CALL_TIMEOUT);
+            MemberStatus status = member.status(CALL_TIMEOUT);
+            JsonLinesWriter lines = new JsonLinesWriter(output);
+            lines.writeHeader(new InspectHeader(
+                    status.clusterId().hex(), status.memberId().hex(), 0, stale));
+            long written = 0;
+            for (LeaseId lease : leases) {
+                try {
+                    if (stale) {
+                        lines.writeLine(InspectLine.of(new LeaseView(
+                                lease.hex(), null, null, null, "details are only available from the leader")));
+                    } else {
+                        write(member.lease(lease, CALL_TIMEOUT), lines);
+                    }
+                    lines.flush();
+                    written++;
+                } catch (EtcdException e) {
+                    if (e.kind() != EtcdException.Kind.NOT_FOUND) {
+                        throw e;
+                    }
+                    // The lease expired after it was listed.
+                }
+            }
+            lines.writeTrailer(written);
+        });
+    }
+
+    private static void write(LeaseInfo lease, JsonLinesWriter lines) throws ClientDisconnectedException {
+        if (lease.keysIncluded()) {
+            lines.writeLease(lease);
+        } else {
+            lines.writeLine(InspectLine.of(new LeaseView(
+                    lease.id().hex(),
+                    lease.granted().toSeconds(),
+                    lease.remaining().toSeconds(),
+                    null,
+                    "too many keys to list")));
+        }
+    }
+
+    public UsersView users() throws EtcdException {
+        return members.call(FIRST_PAGE_TIMEOUT, EtcdConnection::users);
+    }
+
+    public RolesView roles() throws EtcdException {
+        return members.call(FIRST_PAGE_TIMEOUT, EtcdConnection::roles);
+    }
+
+    void snapshot(String member, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(readPermits, () -> {
+            try {
+                finder.find(member).snapshot(new SnapshotForwarder(output), SNAPSHOT_TIMEOUT, SNAPSHOT_IDLE_TIMEOUT);
+            } catch (ClientDisconnectedException e) {
+                throw e;
+            } catch (IOException e) {
+                throw new UncheckedIOException("Unexpected I/O error while forwarding a snapshot", e);
+            }
+        });
+    }
+
+    /** Forwards a snapshot, and sets the content length before the first chunk. */
+    private static final class SnapshotForwarder implements SnapshotReceiver {
+
+        private final Output output;
+        private boolean lengthSent;
+
+        SnapshotForwarder(Output output) {
+            this.output = output;
+        }
+
+        @Override
+        public void accept(ByteBuffer bytes, long remaining) throws ClientDisconnectedException {
+            if (!lengthSent) {
+                // etcd does not include the checksum in the remaining bytes.
+                output.setContentLength(bytes.remaining() + remaining + SnapshotChecksum.BYTES);
+                lengthSent = true;
+            }
+            byte[] chunk = new byte[bytes.remaining()];
+            bytes.get(chunk);
+            output.write(chunk, 0, chunk.length);
+        }
+    }
+
+    /** A read or watch that holds memory while it runs. */
+    private interface ReadTask {
+        void run() throws EtcdException, ClientDisconnectedException;
+    }
+
+    private void runWithPermit(Semaphore permits, ReadTask task)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        if (!permits.tryAcquire()) {
+            throw new TooManyReadsException(
+                    permits == watchPermits
+                            ? "Too many open watches (limit: " + MAX_WATCHES + ")."
+                            : "Too many concurrent data reads (limit: " + MAX_READS + ").");
+        }
+        try {
+            task.run();
+        } finally {
+            permits.release();
+        }
+    }
+
+    private static PageRequest prefixRange(byte[] prefix, long revision, boolean stale, boolean keysOnly) {
+        byte[] from = prefix.length == 0 ? PagePlanner.ZERO : prefix;
+        return new PageRequest(from, KeyPage.prefixEnd(prefix), 0, revision, stale, keysOnly);
+    }
+
+    /** Writes the lines between the header and the trailer of a scan. */
+    private interface ScanWriter {
+
+        /** Returns the number of lines written. */
+        long write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
+    }
+
+    private void scan(PageRequest range, Output output, ScanWriter writer)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runScanner(range, output, (scanner, lines) -> {
+            lines.writeHeader(scanner.header());
+            lines.writeTrailer(writer.write(scanner, lines));
+        });
+    }
+
+    /** Writes a whole response from an open scanner. */
+    private interface ResponseWriter {
+        void write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
+    }
+
+    private void runScanner(PageRequest range, Output output, ResponseWriter writer)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(readPermits, () -> {
+            JsonLinesWriter lines = new JsonLinesWriter(output);
+            try {
+                KeyScanner scanner = members.call(
+                        FIRST_PAGE_TIMEOUT,
+                        (member, timeout) -> KeyScanner.open(member, range, sizes, output, timeout));
+                writer.write(scanner, lines);
+            } catch (EtcdException e) {
+                // Flush, so that the problem line follows everything written so far.
+                lines.flush();
+                throw e.kind() == EtcdException.Kind.COMPACTED ? withOldestRevision(e, range.from()) : e;
+            }
+        });
+    }
+
+    /**
+     * Adds the oldest available revision to the exception, provided that the user may watch the keys. etcd reports that
+     * revision only when it cancels a watch that starts at a compacted revision.
+     */
+    private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
+        try (WatchStream changes =
+                members.call(CALL_TIMEOUT, (member, timeout) -> member.openWatchStream(prefix, 1, timeout))) {
+            changes.next(Deadline.after(CALL_TIMEOUT, System::nanoTime));
+            return compacted;
+        } catch (EtcdException e) {
+            return compacted.withOldestRevision(e.oldestRevision().orElse(0));
+        }
+    }
+
+    private static String base64(byte[] bytes) {
+        return Base64.getEncoder().encodeToString(bytes);
+    }
+}

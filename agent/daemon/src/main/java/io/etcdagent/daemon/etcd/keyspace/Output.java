@@ -1,0 +1,21 @@
+package io.etcdagent.daemon.etcd.keyspace;
+
+/** The destination of a streamed response, with backpressure. Only one thread may write to it. */
+public interface Output {
+
+    /**
+     * Writes bytes, blocking while the send buffer is full. The array may be reused after this returns.
+     *
+     * @throws ClientDisconnectedException if the client has disconnected
+     */
+    void write(byte[] bytes, int offset, int length) throws ClientDisconnectedException;
+
+    /** Sets the total length. Must be called before the first write. */
+    void setContentLength(long bytes);
+
+    /**
+     * Sets the callback to run when the client disconnects or the response ends, replacing any previous one. The
+     * callback may run immediately, on any thread, and more than once.
+     */
+    void onDisconnect(Runnable callback);
+}

@@ -1,0 +1,254 @@
+package io.etcdagent.daemon.etcd.settings;
+
+import io.etcdagent.daemon.etcd.client.UrlHost;
+import java.net.URI;
+import java.net.URISyntaxException;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * etcd's settings by flag name, each with its source. An empty value is treated as unset, so etcd's default applies.
+ */
+public final class EtcdSettings {
+
+    private static final Pattern TRAILING_SLASHES = Pattern.compile("/+$");
+
+    /** The defaults of etcd 3.4 to 3.6 (embed/config.go). */
+    private static final Map<String, String> DEFAULTS = Map.of(
+            "name", "default",
+            "listen-client-urls", "http://localhost:2379",
+            "advertise-client-urls", "http://localhost:2379",
+            "initial-advertise-peer-urls", "http://localhost:2380",
+            "initial-cluster-state", "new");
+
+    /**
+     * Matches the settings that are known not to be secret. Any other variable in etcd's environment file may contain a
+     * password.
+     */
+    private static final Pattern PRINTABLE = Pattern.compile("(?:experimental-)?(?:"
+            + "name|(?:data|wal)-dir|config-file|(?:listen|advertise|initial-advertise)-(?:peer|client|client-http|metrics)-urls"
+            + "|initial-cluster(?:-state)?|force-new-cluster|heartbeat-interval|election-timeout|pre-vote"
+            + "|snapshot-(?:count|catchup-entries)|max-(?:snapshots|wals|learners|txn-ops|request-bytes|concurrent-streams)"
+            + "|quota-backend-bytes|auto-compaction-(?:mode|retention)|strict-reconfig-check|enable-(?:v2|pprof|grpc-gateway)"
+            + "|(?:peer-)?(?:client-)?(?:cert-file|key-file|trusted-ca-file|crl-file|cert-auth|auto-tls)"
+            + "|cipher-suites|tls-(?:min|max)-version|initial-corrupt-check|corrupt-check-time|feature-gates"
+            + "|logger|log-(?:level|format|outputs?)|debug|metrics|proxy|v2-deprecation)");
+
+    /**
+     * Matches the bootstrap settings. A member with data ignores them, and a recovered member runs with values that
+     * differ from those in its unit.
+     */
+    private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*");
+
+    private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
+    private static final Set<String> TRUE_VALUES = Set.of("true", "1", "t", "y", "yes", "on");
+
+    private final Map<String, SourcedValue<String>> values;
+    private final Path workingDirectory;
+
+    /**
+     * The wrapper that starts etcd, or null if there is none. A wrapper may pass settings that the agent cannot read.
+     */
+    private final @Nullable String wrapper;
+
+    private EtcdSettings(Map<String, SourcedValue<String>> values, Path workingDirectory, @Nullable String wrapper) {
+        this.values = Collections.unmodifiableMap(values);
+        this.workingDirectory = workingDirectory;
+        this.wrapper = wrapper;
+    }
+
+    /**
+     * Creates settings that have a single source.
+     *
+     * @param content the values by flag name
+     * @param origin the source for messages, such as {@code in /etc/etcd.yml}
+     * @param workingDirectory etcd's working directory, against which relative paths are resolved
+     */
+    public static EtcdSettings of(Map<String, String> content, String origin, Path workingDirectory) {
+        return new EtcdSettings(Map.of(), workingDirectory, null).replaceWith(content, origin);
+    }
+
+    /** Creates settings from flags and variables. A flag takes precedence over its variable. */
+    public static EtcdSettings of(EtcdCommand command, Path workingDirectory) {
+        Map<String, SourcedValue<String>> values = new LinkedHashMap<>();
+        command.environment().forEach((variable, value) -> {
+            if (variable.startsWith("ETCD_")) {
+                values.put(flag(variable), value);
+            }
+        });
+        command.flags()
+                .forEach((flag, value) ->
+                        values.put(flag, new SourcedValue<>(value, "--" + flag + " " + command.origin())));
+        return new EtcdSettings(values, workingDirectory, command.isEtcd() ? null : command.program());
+    }
+
+    /** Returns the flag name for a variable. */
+    static String flag(String variable) {
+        return variable.substring("ETCD_".length()).toLowerCase(Locale.ROOT).replace('_', '-');
+    }
+
+    /**
+     * Replaces all values with those of a config file, because etcd ignores flags and variables when it has a config
+     * file (etcdmain/config.go).
+     */
+    EtcdSettings replaceWith(Map<String, String> content, String origin) {
+        Map<String, SourcedValue<String>> result = new LinkedHashMap<>();
+        content.forEach((name, value) -> result.put(name, new SourcedValue<>(value, name + " " + origin)));
+        return new EtcdSettings(result, workingDirectory, wrapper);
+    }
+
+    /**
+     * Returns a copy that takes its sources from {@code definition} wherever the values are equal, so that messages
+     * point to the file that an operator would edit.
+     */
+    EtcdSettings withSources(EtcdSettings definition) {
+        Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
+        result.replaceAll((name, current) -> {
+            SourcedValue<String> defined = definition.values.get(name);
+            return defined != null && defined.value().equals(current.value()) ? defined : current;
+        });
+        return new EtcdSettings(result, workingDirectory, wrapper);
+    }
+
+    /** Returns a setting or etcd's default, or empty if there is neither. */
+    public Optional<SourcedValue<String>> get(String name) {
+        return Optional.ofNullable(values.get(name))
+                .filter(setting -> !setting.value().isEmpty())
+                .or(() -> Optional.ofNullable(DEFAULTS.get(name)).map(this::defaultValue));
+    }
+
+    /** Returns the variable name for a flag. */
+    public static String variable(String flag) {
+        return "ETCD_" + flag.toUpperCase(Locale.ROOT).replace('-', '_');
+    }
+
+    /** Returns whether a setting is set explicitly. */
+    public boolean isSet(String name) {
+        return values.containsKey(name) && !values.get(name).value().isEmpty();
+    }
+
+    /** Returns the effective WAL directory. */
+    public SourcedValue<Path> walDirectory() {
+        return path("wal-dir").orElseGet(() -> dataDirectory().map(data -> data.resolve("member/wal")));
+    }
+
+    public List<Path> storageDirectories() {
+        return List.of(dataDirectory().value(), walDirectory().value());
+    }
+
+    /** Returns the names of all settings that are present. */
+    public Set<String> names() {
+        return values.keySet();
+    }
+
+    /** Returns the sorted names of the settings that differ in {@code next}, excluding bootstrap settings. */
+    public List<String> findChanges(EtcdSettings next) {
+        return Stream.concat(names().stream(), next.names().stream())
+                .distinct()
+                .sorted()
+                .filter(name -> !isBootstrapSetting(name))
+                .filter(name -> !get(name)
+                        .map(SourcedValue::value)
+                        .equals(next.get(name).map(SourcedValue::value)))
+                .toList();
+    }
+
+    static boolean isBootstrapSetting(String name) {
+        return BOOTSTRAP_SETTING.matcher(name).matches();
+    }
+
+    /** Returns whether the value of a setting may appear in messages and logs. */
+    static boolean isPrintable(String name) {
+        return PRINTABLE.matcher(name).matches();
+    }
+
+    /** Masks all potentially secret setting values in the text. */
+    public String redact(String text) {
+        String result = text;
+        for (String name : names()) {
+            if (isSet(name) && !isPrintable(name)) {
+                String value = get(name).orElseThrow().value();
+                result = result.replaceAll("(?<!\\w)" + Pattern.quote(value) + "(?!\\w)", "***");
+            }
+        }
+        return result;
+    }
+
+    private SourcedValue<String> defaultValue(String value) {
+        return wrapper == null
+                ? new SourcedValue<>(value, "etcd's default")
+                : new SourcedValue<>(value, "etcd's default, unless " + wrapper + " sets it", false);
+    }
+
+    public boolean isEnabled(String name) {
+        return get(name)
+                .map(setting -> TRUE_VALUES.contains(setting.value().toLowerCase(Locale.ROOT)))
+                .orElse(false);
+    }
+
+    public boolean hasWrapper() {
+        return wrapper != null;
+    }
+
+    public Path workingDirectory() {
+        return workingDirectory;
+    }
+
+    /** Returns a path setting, resolved against etcd's working directory. */
+    public Optional<SourcedValue<Path>> path(String name) {
+        return get(name).map(setting -> setting.map(workingDirectory::resolve));
+    }
+
+    /** Returns the data directory. By default, etcd derives it from the member name. */
+    public SourcedValue<Path> dataDirectory() {
+        return path("data-dir").orElseGet(() -> {
+            SourcedValue<String> name = name();
+            String defaultName = name.value() + ".etcd";
+            return (wrapper == null ? name.map(ignored -> defaultName) : defaultValue(defaultName))
+                    .map(workingDirectory::resolve);
+        });
+    }
+
+    public SourcedValue<String> name() {
+        return get("name").orElseThrow();
+    }
+
+    /** Returns a list of URLs. Unix socket URLs, which etcd also accepts, are omitted. */
+    public SourcedValue<List<URI>> urls(String name) {
+        return get(name).orElseGet(() -> defaultValue("")).map(EtcdSettings::parseUrls);
+    }
+
+    static List<URI> parseUrls(String list) {
+        return Arrays.stream(list.split(",", -1))
+                .map(String::strip)
+                .map(EtcdSettings::parseUrl)
+                .flatMap(Optional::stream)
+                .toList();
+    }
+
+    /** Parses an HTTP or HTTPS URL with a host and a port. Returns empty for anything else. */
+    public static Optional<URI> parseUrl(String text) {
+        try {
+            URI url = new URI(TRAILING_SLASHES.matcher(text).replaceFirst(""));
+            boolean http = "http".equals(url.getScheme()) || "https".equals(url.getScheme());
+            return http && UrlHost.port(url) >= 0 ? Optional.of(url) : Optional.empty();
+        } catch (URISyntaxException e) {
+            return Optional.empty();
+        }
+    }
+
+    /** Returns whether the URL has a wildcard address. A client that connects to such a URL reaches its own host. */
+    public static boolean isWildcard(URI url) {
+        return WILDCARDS.contains(UrlHost.of(url));
+    }
+}

@@ -1,0 +1,73 @@
+package io.etcdagent.daemon.etcd.settings;
+
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import java.nio.file.FileSystem;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The command and settings of etcd's next start, according to the current unit and the files that it refers to.
+ *
+ * @param unit the name of the unit, for messages
+ * @param command the command line of etcd, or of a wrapper whose effect is unknown
+ * @param configFile empty if etcd has none or it is unreadable
+ * @param runningSettings the settings of the running process; empty if there is none or it is not visible
+ * @param sources the files that define the command and the settings
+ * @param user the user that the unit runs as; empty for root
+ * @param reloadNeeded whether the unit's files have changed since systemd loaded them
+ * @param errors the problems that will prevent the start, such as a missing environment file
+ * @param unreadableFiles the settings files that systemd can read but the agent cannot
+ */
+public record NextStart(
+        String unit,
+        EtcdCommand command,
+        EtcdSettings settings,
+        Optional<ConfigFile> configFile,
+        Optional<EtcdSettings> runningSettings,
+        Sources sources,
+        Optional<String> user,
+        boolean reloadNeeded,
+        List<ConfigProblem> errors,
+        List<ConfigProblem> unreadableFiles) {
+
+    /**
+     * The files that define how etcd starts.
+     *
+     * @param unitFiles the unit file and its drop-ins
+     * @param environmentFiles the unit's environment files, including those that the agent cannot read
+     * @param configFile the current content of the config file used by the running etcd, which a wrapper may have
+     *     chosen. Falls back to the config file for the next start if the process is not visible
+     */
+    public record Sources(List<Path> unitFiles, List<Path> environmentFiles, Optional<ConfigFile> configFile) {}
+
+    /** systemd's search path for a program without a directory (systemd.service(5)). */
+    private static final List<String> SEARCH_PATH =
+            List.of("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin");
+
+    /** Returns the file that the command executes, which may not exist. */
+    public Path program() {
+        FileSystem fileSystem = settings.workingDirectory().getFileSystem();
+        return SEARCH_PATH.stream()
+                .map(directory -> fileSystem.getPath(directory).resolve(command.program()))
+                .filter(Files::exists)
+                .findFirst()
+                .orElse(fileSystem.getPath(command.program()));
+    }
+
+    /** Returns the scripts on the command line of a wrapper. */
+    public List<Path> wrapperScripts() {
+        return command.isEtcd()
+                ? List.of()
+                : command.argv().stream()
+                        .map(settings.workingDirectory()::resolve)
+                        .filter(file -> Files.isRegularFile(file) && EtcdCommand.isScript(file))
+                        .toList();
+    }
+
+    /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */
+    public boolean isComplete() {
+        return command.isEtcd() && errors.isEmpty() && unreadableFiles.isEmpty();
+    }
+}

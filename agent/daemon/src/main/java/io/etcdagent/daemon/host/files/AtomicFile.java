@@ -1,0 +1,99 @@
+package io.etcdagent.daemon.host.files;
+
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.OpenOption;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.util.Optional;
+
+/** A small text file with durable writes. */
+public final class AtomicFile {
+
+    private final Path path;
+
+    /** Creates a handle for an absolute path whose parent directory exists. */
+    public AtomicFile(Path path) {
+        this.path = path;
+    }
+
+    public Path path() {
+        return path;
+    }
+
+    /** Returns the content, or empty if the file does not exist. */
+    public Optional<String> read() throws IOException {
+        try {
+            return Optional.of(Files.readString(path, StandardCharsets.UTF_8));
+        } catch (NoSuchFileException e) {
+            return Optional.empty();
+        }
+    }
+
+    /**
+     * Replaces the content atomically, so that a crash leaves either the old or the new content. Writes and syncs a
+     * temporary file, renames it, and then syncs the directory (rename(2), fsync(2)).
+     */
+    public void write(String content) throws IOException {
+        Path temporary = path.resolveSibling(path.getFileName() + ".new");
+        writeAndSync(temporary, content, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
+        syncParent(path);
+    }
+
+    private static void writeAndSync(Path file, String content, OpenOption... options) throws IOException {
+        try (FileChannel channel = FileChannel.open(file, options)) {
+            ByteBuffer bytes = ByteBuffer.wrap(content.getBytes(StandardCharsets.UTF_8));
+            while (bytes.hasRemaining()) {
+                channel.write(bytes);
+            }
+            channel.truncate(bytes.limit());
+            channel.force(true);
+        }
+    }
+
+    /** Deletes the file durably, if it exists. */
+    public void remove() throws IOException {
+        if (Files.deleteIfExists(path)) {
+            syncParent(path);
+        }
+    }
+
+    /**
+     * Renames the file by appending the suffix and the first unused number. Never replaces an existing file.
+     *
+     * @return the new path
+     */
+    public Path moveAside(String suffix) throws IOException {
+        Path target;
+        int number = 0;
+        do {
+            number++;
+            target = path.resolveSibling(path.getFileName() + "." + suffix + "-" + number);
+        } while (Files.exists(target, LinkOption.NOFOLLOW_LINKS));
+        Files.move(path, target);
+        syncParent(path);
+        return target;
+    }
+
+    /** Syncs the parent directory, which makes the creation, renaming or deletion of the entry durable (fsync(2)). */
+    public static void syncParent(Path entry) throws IOException {
+        try (FileChannel directory = FileChannel.open(requireParent(entry), StandardOpenOption.READ)) {
+            directory.force(true);
+        }
+    }
+
+    static Path requireParent(Path entry) {
+        Path parent = entry.getParent();
+        if (parent == null) {
+            throw new IllegalArgumentException(entry + " has no parent directory");
+        }
+        return parent;
+    }
+}

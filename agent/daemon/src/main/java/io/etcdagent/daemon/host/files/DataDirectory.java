@@ -1,0 +1,421 @@
+package io.etcdagent.daemon.host.files;
+
+import io.etcdagent.datadir.MemberFiles;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The local member's data: {@code DIR/member}, and the files in the WAL directory if that is separate.
+ *
+ * <p>Data is replaced in three steps: new data is written to a staging directory, the old data is moved aside, and the
+ * new data is moved into place. All moves are renames within the data directory or within the WAL directory, so either
+ * may be a mount point. Old data is never deleted.
+ *
+ * <p>Invariant: whenever the data is missing or incomplete because of this class, a <em>start inhibitor</em> makes etcd
+ * exit instead of bootstrapping a new cluster. The inhibitor is a directory named {@code .touch}. Before etcd reads or
+ * creates any data, it tests its write access by creating a file with that name (IsDirWriteable in
+ * client/pkg/fileutil), and exits if that fails. This works for every user and unit, survives a reboot, and needs no
+ * change to etcd's settings.
+ */
+public final class DataDirectory {
+
+    private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
+
+    /** The owner of the start inhibitor on a host whose member has left the cluster. */
+    public static final String LEAVE_OWNER = "leave";
+
+    private static final String MEMBER = "member";
+    private static final String INHIBITOR = ".touch";
+    private static final String STAGING = "staged-by-etcd-agent";
+
+    /** Created in the staging directory once the old data has been moved aside. */
+    private static final String OLD_DATA_MOVED = "old-data-moved";
+
+    /** The files that etcd keeps in its WAL directory: segments, preallocated segments and backups of repaired ones. */
+    private static final Pattern WAL_FILE = Pattern.compile("[0-9a-f-]+\\.(?:wal|tmp|wal\\.broken)");
+
+    private static final Pattern ANY_NAME = Pattern.compile(".*");
+    private static final int MAX_REASON_BYTES = 1024;
+
+    private final Path directory;
+    private final Path wal;
+    private final MountTable mounts;
+
+    /**
+     * Creates a handle.
+     *
+     * @param directory etcd's {@code --data-dir}, as an absolute path
+     * @param wal etcd's {@code --wal-dir}, if set
+     */
+    public DataDirectory(Path directory, Optional<Path> wal) {
+        this(directory, wal, MountTable.of(directory));
+    }
+
+    DataDirectory(Path directory, Optional<Path> wal, MountTable mounts) {
+        this.directory = directory.normalize();
+        this.wal = wal.orElse(directory.resolve("member/wal")).normalize();
+        this.mounts = mounts;
+    }
+
+    public Path path() {
+        return directory;
+    }
+
+    public Path walPath() {
+        return wal;
+    }
+
+    private Path member() {
+        return directory.resolve(MEMBER);
+    }
+
+    private boolean hasSeparateWal() {
+        return !wal.startsWith(member());
+    }
+
+    /** Returns the directories that currently hold data of the member. */
+    public List<Path> findData() throws IOException {
+        List<Path> paths = new ArrayList<>();
+        if (exists(member())) {
+            paths.add(member());
+        }
+        if (hasSeparateWal() && !listWalFiles(wal).isEmpty()) {
+            paths.add(wal);
+        }
+        return paths;
+    }
+
+    /**
+     * Checks that the data can be moved aside and replaced. Changes nothing.
+     *
+     * @throws IOException if the data cannot be replaced. The message includes the remedy
+     */
+    public void checkReplaceable() throws IOException {
+        if (Files.isSymbolicLink(member()) || (exists(member()) && mounts.isMountPoint(member().toRealPath()))) {
+            throw new IOException(
+                    member() + " is a symbolic link or a mount point, so it cannot be renamed. Link or mount "
+                            + directory + " instead");
+        }
+        checkWritable(directory);
+        if (hasSeparateWal()) {
+            checkWritable(wal);
+        }
+    }
+
+    private static void checkWritable(Path path) throws IOException {
+        Path existing = nearestExistingPath(path);
+        if (!Files.isWritable(existing)) {
+            throw new IOException("user " + System.getProperty("user.name", "?") + " cannot write to " + existing
+                    + ". Make sure that " + path
+                    + " exists and belongs to etcd's user, and see DISKS in etcd-agent(8)");
+        }
+    }
+
+    // ---- start inhibitor ----
+
+    /** Returns the location of the start inhibitor. Deleting it allows etcd to start. */
+    public Path inhibitorPath() {
+        return directory.resolve(INHIBITOR);
+    }
+
+    /**
+     * Durably prevents etcd from starting. A running etcd is not affected.
+     *
+     * @param owner identifies the caller for {@link #isStartBlockedBy}; must be a valid file name
+     * @param reason a sentence for the operator
+     */
+    public void blockStart(String owner, String reason) throws IOException {
+        Path inhibitor = inhibitorPath();
+        if (isStartBlockedBy(owner)) {
+            try {
+                new AtomicFile(inhibitor.resolve(owner)).write(reason + "\n");
+            } catch (IOException e) {
+                // The inhibitor is in effect, and a full disk must not prevent the caller's cleanup.
+                log.warn("Cannot update the reason in {}: {}", inhibitor, e.toString());
+            }
+            return;
+        }
+        if (Files.isDirectory(inhibitor)) {
+            new AtomicFile(inhibitor.resolve(owner)).write(reason + "\n");
+            for (String name : MemberFiles.listNames(inhibitor, ANY_NAME)) {
+                if (!name.equals(owner)) {
+                    Files.delete(inhibitor.resolve(name));
+                }
+            }
+            return;
+        }
+        // Use a rename, so that the inhibitor and its owner file are created atomically.
+        Path temporary = directory.resolve(INHIBITOR + ".new");
+        deleteRecursively(temporary);
+        createDirectory(temporary);
+        new AtomicFile(temporary.resolve(owner)).write(reason + "\n");
+        // etcd leaves its test file behind if it is killed during the write test.
+        Files.deleteIfExists(inhibitor);
+        rename(temporary, inhibitor);
+    }
+
+    /** Removes the start inhibitor, if there is one. */
+    public void unblockStart() throws IOException {
+        if (Files.isDirectory(inhibitorPath())) {
+            Path temporary = directory.resolve(INHIBITOR + ".new");
+            deleteRecursively(temporary);
+            rename(inhibitorPath(), temporary);
+            deleteRecursively(temporary);
+        }
+    }
+
+    public boolean isStartBlockedBy(String owner) {
+        return exists(inhibitorPath().resolve(owner));
+    }
+
+    /** Returns the reason that etcd is blocked from starting, or empty if there is no start inhibitor. */
+    public Optional<String> startBlockReason() throws IOException {
+        if (!Files.isDirectory(inhibitorPath())) {
+            return Optional.empty();
+        }
+        for (String name : MemberFiles.listNames(inhibitorPath(), ANY_NAME)) {
+            Path file = inhibitorPath().resolve(name);
+            // This may run as root, and etcd's user controls the directory.
+            if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS)) {
+                try (InputStream in = Files.newInputStream(file, LinkOption.NOFOLLOW_LINKS)) {
+                    String reason = new String(in.readNBytes(MAX_REASON_BYTES), StandardCharsets.UTF_8);
+                    return Optional.of(reason.strip().replaceAll("\\p{C}", " "));
+                }
+            }
+        }
+        return Optional.of("No reason was recorded.");
+    }
+
+    // ---- moving data aside ----
+
+    /**
+     * Moves the data aside, or resumes a move that was interrupted by a crash. The caller must have stopped etcd and
+     * blocked its start. {@code member} becomes {@code member.SUFFIX}, and the files of a separate WAL go into a
+     * subdirectory named SUFFIX. If that name is taken, a number is appended.
+     */
+    public void moveAside(String suffix) throws IOException {
+        if (!Files.isDirectory(inhibitorPath())) {
+            throw new IOException(
+                    "cannot move the data aside, because etcd is not blocked from starting by " + inhibitorPath());
+        }
+        if (exists(member())) {
+            rename(member(), unusedPath(directory.resolve(MEMBER + "." + suffix)));
+        }
+        if (!hasSeparateWal()) {
+            return;
+        }
+        // The files are collected first, so that a crash cannot spread one WAL over two directories.
+        Path collected = wal.resolve(suffix + ".partial");
+        for (String name : listWalFiles(wal)) {
+            createDirectory(collected);
+            rename(wal.resolve(name), collected.resolve(name));
+        }
+        if (exists(collected)) {
+            rename(collected, unusedPath(wal.resolve(suffix)));
+        }
+    }
+
+    /** Returns the directories that {@link #moveAside} has created for the suffix. */
+    public List<Path> findMovedAside(String suffix) {
+        return Stream.concat(
+                        existingPaths(directory.resolve(MEMBER + "." + suffix)),
+                        hasSeparateWal() ? existingPaths(wal.resolve(suffix)) : Stream.empty())
+                .toList();
+    }
+
+    private static Stream<Path> existingPaths(Path first) {
+        return numberedPaths(first).takeWhile(DataDirectory::exists);
+    }
+
+    private static Path unusedPath(Path first) {
+        return numberedPaths(first).filter(path -> !exists(path)).findFirst().orElseThrow();
+    }
+
+    /** Returns NAME, NAME-2, NAME-3 and so on. */
+    private static Stream<Path> numberedPaths(Path first) {
+        return Stream.iterate(1, number -> number + 1)
+                .map(number -> number == 1 ? first : first.resolveSibling(first.getFileName() + "-" + number));
+    }
+
+    // ---- staging ----
+
+    /**
+     * Returns the staging directory for new data. It is on the same file systems as the member's data, and etcd ignores
+     * it.
+     */
+    public DataDirectory staging() {
+        Path staging = directory.resolve(STAGING);
+        Path stagingWal =
+                hasSeparateWal() ? wal.resolve(STAGING).resolve("wal") : staging.resolve(directory.relativize(wal));
+        return new DataDirectory(staging, Optional.of(stagingWal), mounts);
+    }
+
+    /** Creates the staging directories, accessible only to the current user. */
+    public void createStaging() throws IOException {
+        createDirectory(staging().directory);
+        if (hasSeparateWal()) {
+            createDirectory(wal.resolve(STAGING));
+        }
+    }
+
+    /** Deletes the staging directories, if any. */
+    public void deleteStaging() throws IOException {
+        if (exists(staging().directory)) {
+            // The rename keeps partly deleted data from being mistaken for staged or partly installed data.
+            deleteRecursively(directory.resolve(STAGING + ".deleted"));
+            rename(staging().directory, directory.resolve(STAGING + ".deleted"));
+        }
+        deleteRecursively(directory.resolve(STAGING + ".deleted"));
+        if (hasSeparateWal()) {
+            deleteRecursively(wal.resolve(STAGING));
+        }
+    }
+
+    /**
+     * Returns whether {@link #installStaged} has moved the old data aside. Returns false after {@link #deleteStaging}.
+     */
+    public boolean isOldDataMoved() {
+        return exists(staging().directory.resolve(OLD_DATA_MOVED));
+    }
+
+    /** Returns whether {@link #installStaged} has data to install, or has begun to install it. */
+    public boolean hasStagedData() {
+        return isOldDataMoved() || exists(MemberFiles.databaseFile(staging().directory));
+    }
+
+    /**
+     * Replaces the member's data with the staged data and removes the start inhibitor. Can be called again to resume
+     * after a crash. The caller must have stopped etcd and blocked its start.
+     *
+     * @param suffix the suffix for the old data, see {@link #moveAside}
+     */
+    public void installStaged(String suffix) throws IOException {
+        if (!hasStagedData()) {
+            throw new IOException("there is no staged data in " + staging().directory);
+        }
+        DataDirectory staging = staging();
+        // The database is installed before a separate WAL. If the database is still staged, nothing has been installed
+        // yet.
+        if (exists(staging.member())) {
+            moveAside(suffix);
+            new AtomicFile(staging.directory.resolve(OLD_DATA_MOVED)).write("");
+            rename(staging.member(), member());
+        }
+        if (hasSeparateWal()) {
+            for (String name : listWalFiles(staging.wal)) {
+                rename(staging.wal.resolve(name), wal.resolve(name));
+            }
+        }
+        unblockStart();
+    }
+
+    // ---- file operations ----
+
+    private static List<String> listWalFiles(Path walDirectory) throws IOException {
+        return Files.isDirectory(walDirectory) ? MemberFiles.listNames(walDirectory, WAL_FILE) : List.of();
+    }
+
+    /** Renames durably. An atomic move never falls back to copying. */
+    private static void rename(Path source, Path target) throws IOException {
+        Files.move(source, target, StandardCopyOption.ATOMIC_MOVE);
+        AtomicFile.syncParent(target);
+        AtomicFile.syncParent(source);
+        log.debug("Moved {} to {}", source, target);
+    }
+
+    /** Durably creates a directory and its missing parents, with the mode that etcd expects. */
+    private static void createDirectory(Path path) throws IOException {
+        if (!Files.isDirectory(path)) {
+            createDirectory(AtomicFile.requireParent(path));
+            Files.createDirectory(
+                    path, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+            AtomicFile.syncParent(path);
+        }
+    }
+
+    private static void deleteRecursively(Path root) throws IOException {
+        if (!exists(root)) {
+            return;
+        }
+        try (Stream<Path> paths = Files.walk(root)) {
+            for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(path);
+            }
+        }
+    }
+
+    private static boolean exists(Path path) {
+        return Files.exists(path, LinkOption.NOFOLLOW_LINKS);
+    }
+
+    /** Returns the bytes available to this user on the data directory's file system. */
+    public long usableSpace() throws IOException {
+        return Files.getFileStore(nearestExistingPath(directory)).getUsableSpace();
+    }
+
+    /** Returns whether the given directory is on the same device as the data directory. */
+    public boolean isOnSameDevice(Path otherDirectory) throws IOException {
+        // The device number from stat(2) is the same for all mounts of a file system, including those in a sandbox.
+        return Files.getAttribute(nearestExistingPath(directory), "unix:dev")
+                .equals(Files.getAttribute(otherDirectory, "unix:dev"));
+    }
+
+    /** Returns the path or its nearest existing ancestor. */
+    private static Path nearestExistingPath(Path path) {
+        Path candidate = path;
+        while (!Files.exists(candidate)) {
+            candidate = AtomicFile.requireParent(candidate);
+        }
+        return candidate;
+    }
+
+    /** Returns the size of the member's data, excluding data that is staged or was moved aside. */
+    public long sizeInBytes() throws IOException {
+        long total = sizeInBytes(member());
+        if (hasSeparateWal()) {
+            for (String name : listWalFiles(wal)) {
+                total += sizeInBytes(wal.resolve(name));
+            }
+        }
+        return total;
+    }
+
+    /**
+     * Returns the size of the database, including a snapshot that is being received. The preallocated WAL is excluded.
+     */
+    public long databaseSizeInBytes() throws IOException {
+        return sizeInBytes(AtomicFile.requireParent(MemberFiles.databaseFile(directory)));
+    }
+
+    private static long sizeInBytes(Path root) throws IOException {
+        if (!Files.exists(root)) {
+            return 0;
+        }
+        try (Stream<Path> paths = Files.walk(root.toRealPath())) {
+            long total = 0;
+            for (Path path : paths.filter(Files::isRegularFile).toList()) {
+                try {
+                    total += Files.size(path);
+                } catch (NoSuchFileException ignored) {
+                    // A running etcd deletes old WAL segments and snapshots.
+                }
+            }
+            return total;
+        }
+    }
+}

@@ -1,0 +1,67 @@
+package io.etcdagent.daemon.host.systemd;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+
+/** Controls the local etcd service. Each method queries the service manager with its own timeout; nothing is cached. */
+public interface EtcdUnit {
+
+    /** Returns the unit name, such as {@code etcd.service}. */
+    String name();
+
+    /** Returns the commands that an operator can use to manage the unit without the agent. */
+    ManualCommands manualCommands();
+
+    /** Returns the current state of the unit. */
+    UnitState state() throws UnitException;
+
+    /**
+     * Stops etcd and waits until all its processes have exited.
+     *
+     * @throws UnitException if the stop fails or a process remains after the timeout
+     */
+    void stop(Duration timeout) throws UnitException;
+
+    /**
+     * Starts etcd without waiting, after resetting a failed unit. A member without a quorum may never become ready, so
+     * callers poll {@link #state}. Does nothing if etcd is running.
+     */
+    void start() throws UnitException;
+
+    /** Returns the last lines of etcd's log, oldest first. */
+    List<String> logTail(int maxLines) throws UnitException;
+
+    /** Returns the last log lines of the latest invocation, oldest first, even if it has exited. */
+    List<String> invocationLog(int maxLines) throws UnitException;
+
+    /**
+     * Returns the last log lines of one invocation, oldest first, or an empty list if its log is unavailable.
+     *
+     * @param invocationId the ID from {@link UnitState#invocationId}
+     */
+    List<String> invocationLog(String invocationId, int maxLines) throws UnitException;
+
+    /** Returns the known files that affect how etcd starts: unit files, configuration and the binary. */
+    default List<Path> settingsFiles() throws UnitException {
+        return List.of();
+    }
+
+    /** Returns whether the unit must be enabled before it starts at boot. */
+    default boolean isDisabled() throws UnitException {
+        return false;
+    }
+
+    /** Returns whether a job for the unit is queued or running, such as a stop that waits for another unit. */
+    default boolean hasJob() throws UnitException {
+        return false;
+    }
+
+    /** Returns whether etcd-agent-guard.service is enabled for the unit. Does not query the service manager. */
+    default boolean isGuarded() {
+        return false;
+    }
+
+    /** Returns the timer that starts etcd if the agent dies. */
+    RescueTimer rescueTimer();
+}

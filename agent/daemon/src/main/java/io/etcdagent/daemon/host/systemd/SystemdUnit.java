@@ -1,0 +1,331 @@
+package io.etcdagent.daemon.host.systemd;
+
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.systemd.Journalctl;
+import io.etcdagent.systemd.ServiceDefinition;
+import io.etcdagent.systemd.Systemctl;
+import io.etcdagent.systemd.SystemdException;
+import io.etcdagent.systemd.UnitName;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeParseException;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Controls etcd as a systemd service. */
+public final class SystemdUnit implements EtcdUnit {
+
+    private static final Logger log = LoggerFactory.getLogger(SystemdUnit.class);
+    private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
+
+    private static final List<String> PROPERTIES = List.of(
+            "LoadState",
+            "ActiveState",
+            "SubState",
+            "InvocationID",
+            "Result",
+            "ExecMainStatus",
+            "NRestarts",
+            "MainPID",
+            "StateChangeTimestamp",
+            "ControlGroup");
+
+    /** systemctl's timestamp format in the C locale and UTC. Unix timestamps would require systemd 247. */
+    private static final DateTimeFormatter TIMESTAMP_FORMAT = DateTimeFormatter.ofPattern(
+                    "EEE yyyy-MM-dd HH:mm:ss 'UTC'", Locale.ENGLISH)
+            .withZone(ZoneOffset.UTC);
+
+    private static final Pattern STARTING_PATTERN = Pattern.compile("Starting .*\\.\\.\\.");
+    private static final Pattern STARTED_PATTERN = Pattern.compile("Started .*\\.");
+
+    /** Matches the systemd job status messages, which are not prefixed with the unit name. */
+    private static final Pattern SYSTEMD_MESSAGE_PATTERN =
+            Pattern.compile("(?:Starting|Started|Stopped|Stopping|Failed to start) .*\\.");
+
+    /** The values of UnitFileState that {@code systemctl enable} changes to "enabled" (systemctl(1), is-enabled). */
+    private static final Set<String> DISABLED_STATES =
+            Set.of("disabled", "enabled-runtime", "linked", "linked-runtime");
+
+    private final UnitName unit;
+    private final Systemctl systemctl;
+    private final Journalctl journalctl;
+    private final Path controlGroups;
+    private final RescueTimer rescueTimer;
+
+    /**
+     * Creates an instance without contacting systemd.
+     *
+     * @param unit the service that runs etcd
+     * @param timer the rescue timer for that service
+     */
+    public SystemdUnit(UnitName unit, UnitName timer) {
+        this(
+                unit,
+                timer,
+                new Systemctl(COMMAND_TIMEOUT),
+                new Journalctl(COMMAND_TIMEOUT),
+                ServiceProperties.CONTROL_GROUPS);
+    }
+
+    SystemdUnit(UnitName unit, UnitName timer, Systemctl systemctl, Journalctl journalctl, Path controlGroups) {
+
+        this.unit = unit;
+        this.systemctl = systemctl;
+        this.journalctl = journalctl;
+        this.controlGroups = controlGroups;
+        this.rescueTimer = new SystemdRescueTimer(timer, unit, systemctl);
+    }
+
+    @Override
+    public String name() {
+        return unit.value();
+    }
+
+    @Override
+    public ManualCommands manualCommands() {
+        return ManualCommands.systemd(unit.value());
+    }
+
+    /**
+     * {@inheritDoc}
+     *
+     * @throws UnitException also if the unit is missing, masked or cannot be loaded; see {@link UnitException#kind}
+     */
+    @Override
+    public UnitState state() throws UnitException {
+        ServiceProperties properties = ServiceProperties.read(systemctl, unit, PROPERTIES);
+        requireLoaded(properties.get("LoadState"));
+        String reportedState = properties.get("ActiveState");
+        ActiveState activeState = Stream.of(ActiveState.values())
+                .filter(candidate -> candidate.wireName().equals(reportedState))
+                .findFirst()
+                .orElse(ActiveState.UNKNOWN);
+        boolean down = activeState == ActiveState.INACTIVE || activeState == ActiveState.FAILED;
+        boolean hasLeftoverProcesses = down && properties.hasProcesses(controlGroups);
+        return new UnitState(
+                hasLeftoverProcesses ? ActiveState.DEACTIVATING : activeState,
+                hasLeftoverProcesses ? UnitState.PROCESSES_LEFT : properties.get("SubState"),
+                Optional.of(properties.get("InvocationID")).filter(id -> !id.isEmpty()),
+                stateChangeTime(properties),
+                intProperty(properties, "MainPID"),
+                properties.get("Result"),
+                intProperty(properties, "ExecMainStatus"),
+                intProperty(properties, "NRestarts"));
+    }
+
+    @Override
+    public boolean isDisabled() throws UnitException {
+        ServiceProperties properties = ServiceProperties.read(systemctl, unit, List.of("UnitFileState"));
+        return DISABLED_STATES.contains(properties.get("UnitFileState"));
+    }
+
+    @Override
+    public boolean hasJob() throws UnitException {
+        return ServiceProperties.read(systemctl, unit, List.of("Job")).hasJob();
+    }
+
+    /** {@inheritDoc} Checks for the symbolic link that {@code systemctl enable} creates. */
+    @Override
+    public boolean isGuarded() {
+        return Files.isSymbolicLink(
+                Path.of("/etc/systemd/system", unit.value() + ".wants", "etcd-agent-guard.service"));
+    }
+
+    private void requireLoaded(String loadState) throws UnitException {
+        switch (loadState) {
+            case "loaded" -> {}
+            case "not-found" ->
+                throw new UnitException(
+                        UnitException.Kind.NOT_FOUND,
+                        "systemd has no unit " + unit
+                                + ". Find the unit that runs etcd with 'systemctl list-units --all'");
+            case "masked" ->
+                throw new UnitException(
+                        UnitException.Kind.MASKED,
+                        unit + " is masked. To unmask it, run 'systemctl unmask " + ShellWords.quote(unit.value())
+                                + "'");
+            default ->
+                throw new UnitException(
+                        UnitException.Kind.LOAD_FAILED,
+                        "systemd could not load " + unit + " (" + loadState + "). See 'systemctl status "
+                                + ShellWords.quote(unit.value()) + "'");
+        }
+    }
+
+    /** Returns the time of the last state change, or empty if systemd has unloaded the inactive unit. */
+    private static Optional<Instant> stateChangeTime(ServiceProperties properties) throws UnitException {
+        String time = properties.get("StateChangeTimestamp");
+        try {
+            return time.isEmpty() || "n/a".equals(time)
+                    ? Optional.empty()
+                    : Optional.of(TIMESTAMP_FORMAT.parse(time, Instant::from));
+        } catch (DateTimeParseException e) {
+            throw parseError(properties, "StateChangeTimestamp", e);
+        }
+    }
+
+    private static int intProperty(ServiceProperties properties, String name) throws UnitException {
+        try {
+            return Integer.parseInt(properties.get(name));
+        } catch (NumberFormatException e) {
+            throw parseError(properties, name, e);
+        }
+    }
+
+    private static UnitException parseError(ServiceProperties properties, String name, Exception cause)
+            throws UnitException {
+        return new UnitException(
+                "cannot parse " + name + "=" + properties.get(name) + " of " + properties.unit(), cause);
+    }
+
+    /**
+     * {@inheritDoc}
+     *
+     * <p>Success is determined by the resulting state. {@code systemctl stop} can fail even though the unit has
+     * stopped, or succeed even though a process remains.
+     */
+    @Override
+    public void stop(Duration timeout) throws UnitException {
+        String stopOutcome = "systemctl stop succeeded";
+        try {
+            systemctl.stop(unit, timeout);
+        } catch (SystemdException e) {
+            stopOutcome = String.valueOf(e.getMessage());
+        }
+        UnitState state = state();
+        if (!state.isDown()) {
+            throw new UnitException(
+                    state.hasEnded() ? UnitException.Kind.PROCESSES_LEFT : UnitException.Kind.OTHER,
+                    unit + " is still " + state.describe() + " with main PID " + state.mainPid() + ": " + stopOutcome);
+        }
+    }
+
+    @Override
+    public void start() throws UnitException {
+        resetIfFailed();
+        try {
+            systemctl.start(unit);
+        } catch (SystemdException e) {
+            throw new UnitException(e);
+        }
+    }
+
+    /** Resets the unit if it has failed. Errors are logged and ignored, because the start may succeed anyway. */
+    private void resetIfFailed() {
+        try {
+            if (state().activeState() == ActiveState.FAILED) {
+                systemctl.resetFailed(unit);
+            }
+        } catch (UnitException | SystemdException e) {
+            log.warn("Cannot reset the failed state of {}: {}", unit, e.getMessage());
+        }
+    }
+
+    @Override
+    public List<String> logTail(int maxLines) throws UnitException {
+        try {
+            return journalctl.tail(unit, maxLines);
+        } catch (SystemdException e) {
+            throw new UnitException(e);
+        }
+    }
+
+    @Override
+    public List<String> invocationLog(String invocationId, int maxLines) throws UnitException {
+        try {
+            return journalctl.tailInvocation(invocationId, maxLines);
+        } catch (SystemdException e) {
+            throw new UnitException(e);
+        }
+    }
+
+    /** {@inheritDoc} Excludes systemd's own messages about the unit. */
+    @Override
+    public List<String> invocationLog(int maxLines) throws UnitException {
+        UnitState state = state();
+        if (state.invocationId().isEmpty()) {
+            // systemd discards the invocation ID of a stopped unit. Type=simple units log only "Started".
+            List<String> tail = logTail(maxLines);
+            List<String> latestLines = linesSinceLastStart(tail, STARTING_PATTERN);
+            latestLines = latestLines.isEmpty() ? linesSinceLastStart(tail, STARTED_PATTERN) : latestLines;
+            return latestLines.isEmpty() ? tail : latestLines;
+        }
+        List<String> taggedLines = invocationLog(state.invocationId().get(), maxLines);
+        if (!state.isDown() && !state.isAutoRestarting()) {
+            return taggedLines;
+        }
+        // journald may fail to attribute the lines of a short-lived process to its invocation.
+        List<String> linesSinceStart = linesSinceLastStart(logTail(maxLines), STARTING_PATTERN);
+        return linesSinceStart.size() > taggedLines.size() ? linesSinceStart : taggedLines;
+    }
+
+    /**
+     * Returns the service's output since the last line that matches the pattern, or an empty list if there is no such
+     * line.
+     */
+    private List<String> linesSinceLastStart(List<String> tail, Pattern startPattern) {
+        int from = tail.size();
+        for (int i = 0; i < tail.size(); i++) {
+            if (startPattern.matcher(tail.get(i)).matches()) {
+                from = i;
+            }
+        }
+        // Under load, journald may store the first output lines before systemd's start message.
+        while (from > 0 && from < tail.size() && !isFromSystemd(tail.get(from - 1))) {
+            from--;
+        }
+        return tail.subList(from, tail.size()).stream()
+                .filter(line -> !isFromSystemd(line))
+                .toList();
+    }
+
+    private boolean isFromSystemd(String line) {
+        return line.startsWith(unit + ": ")
+                || SYSTEMD_MESSAGE_PATTERN.matcher(line).matches();
+    }
+
+    /** {@inheritDoc} Includes every file named on the command line, such as a config file. */
+    @Override
+    public List<Path> settingsFiles() throws UnitException {
+        ServiceDefinition service = readDefinition(systemctl, unit);
+        return Stream.of(
+                        service.unitFiles().stream(),
+                        service.environmentFiles().stream().map(ServiceDefinition.EnvironmentFileEntry::path),
+                        Stream.concat(service.command().stream(), service.environment().stream())
+                                .map(argument -> argument.substring(argument.indexOf('=') + 1)))
+                .flatMap(names -> names)
+                .filter(name -> name.startsWith("/"))
+                .map(Path::of)
+                .filter(Files::isRegularFile)
+                .toList();
+    }
+
+    /**
+     * Reads the definition of a service.
+     *
+     * @throws UnitException if systemd cannot be queried
+     */
+    public static ServiceDefinition readDefinition(Systemctl systemctl, UnitName unit) throws UnitException {
+        try {
+            return ServiceDefinition.read(systemctl, unit);
+        } catch (SystemdException e) {
+            throw new UnitException("cannot read the definition of " + unit + ": " + e.getMessage(), e);
+        }
+    }
+
+    @Override
+    public RescueTimer rescueTimer() {
+        return rescueTimer;
+    }
+}

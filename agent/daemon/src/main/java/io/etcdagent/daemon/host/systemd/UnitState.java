@@ -1,0 +1,105 @@
+package io.etcdagent.daemon.host.systemd;
+
+import io.etcdagent.protocol.WireEnum;
+import java.time.Instant;
+import java.util.Optional;
+
+/**
+ * A snapshot of a unit's state, in systemd's terms (systemctl(1), org.freedesktop.systemd1(5)).
+ *
+ * @param subState the SubState, such as {@code running} or {@code auto-restart}
+ * @param invocationId the InvocationID, which changes with every start
+ * @param since the wall-clock time of the last state change, for display only
+ * @param mainPid the PID of the main process, or 0
+ * @param result the Result, such as {@code success}, {@code exit-code}, {@code signal} or {@code timeout}
+ * @param exitStatus the exit status or signal number of the last main process
+ * @param restarts the number of automatic restarts since the last explicit start
+ */
+public record UnitState(
+        ActiveState activeState,
+        String subState,
+        Optional<String> invocationId,
+        Optional<Instant> since,
+        long mainPid,
+        String result,
+        int exitStatus,
+        int restarts) {
+
+    static final String PROCESSES_LEFT = "processes-left";
+
+    /** systemd's ActiveState. */
+    public enum ActiveState implements WireEnum {
+        ACTIVE,
+        RELOADING,
+        INACTIVE,
+        FAILED,
+        ACTIVATING,
+        DEACTIVATING,
+        /** A state that this version does not recognize. */
+        UNKNOWN
+    }
+
+    /** Formats the state like {@code systemctl status}, for example {@code active (running)}. */
+    public String describe() {
+        String state = activeState.wireName();
+        // During an automatic restart, describeRestarts() reports the result.
+        boolean showResult = !result.isEmpty() && !result.equals("success") && !isAutoRestarting();
+        return state
+                + (subState.equals(state) ? "" : " (" + subState + ")")
+                + (showResult ? " (Result: " + result + ")" : "");
+    }
+
+    /** Returns a sentence without a trailing period, such as {@code etcd.service has failed (Result: signal)}. */
+    public String describe(String subject) {
+        return subject + (activeState == ActiveState.FAILED ? " has " : " is ") + describe();
+    }
+
+    public boolean isActive() {
+        return activeState == ActiveState.ACTIVE;
+    }
+
+    /**
+     * Returns whether etcd has exited and systemd is about to restart it. This is treated as a failure regardless of
+     * the exit status, because a removed member exits with status 0 on every start.
+     */
+    public boolean isAutoRestarting() {
+        return activeState == ActiveState.ACTIVATING && subState.startsWith("auto-restart");
+    }
+
+    /** Returns whether etcd is running but has not reported readiness yet. This excludes ExecStartPost=. */
+    public boolean isAwaitingReadiness() {
+        return activeState == ActiveState.ACTIVATING && subState.equals("start");
+    }
+
+    /** Returns whether etcd has failed and systemd is restarting it, or is about to. */
+    public boolean isInRestartLoop() {
+        return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && restarts > 0);
+    }
+    /** Describes the automatic restarts since the last explicit start, or returns empty if there were none. */
+    public Optional<String> describeRestarts() {
+        if (isAutoRestarting() || (restarts > 0 && !isActive())) {
+            String lastExit = (isKilledBySignal() ? "signal " : "status ") + exitStatus;
+            return Optional.of(
+                    "etcd is in a restart loop (restarts: " + restarts + ", last exit: " + lastExit + ", result: "
+                            + result + ")" + (exitStatus == 0 ? ", which may mean that the member was removed" : ""));
+        }
+        if (restarts > 0) {
+            return Optional.of("etcd was restarted automatically (restarts: " + restarts + ")");
+        }
+        return Optional.empty();
+    }
+
+    private boolean isKilledBySignal() {
+        return result.equals("signal") || result.equals("core-dump");
+    }
+
+    /** Returns true only if no etcd process can be running. */
+    public boolean isDown() {
+        return activeState == ActiveState.INACTIVE || activeState == ActiveState.FAILED;
+    }
+
+    /** Returns whether systemd considers the unit down, even if it has left processes behind. */
+    public boolean hasEnded() {
+        return isDown() || subState.equals(PROCESSES_LEFT);
+    }
+}

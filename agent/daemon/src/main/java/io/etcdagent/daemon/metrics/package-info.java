@@ -1,7 +1,0 @@
-/**
- * The Prometheus {@code /metrics} endpoint. It exposes cached results and their age. A scrape never triggers a check.
- */
-@NullMarked
-package io.etcdagent.daemon.metrics;
-
-import org.jspecify.annotations.NullMarked;

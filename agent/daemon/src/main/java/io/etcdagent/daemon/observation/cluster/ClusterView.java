@@ -1,0 +1,637 @@
+package io.etcdagent.daemon.observation.cluster;
+
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.protocol.FailureTolerance;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/**
+ * A snapshot of the cluster, obtained by querying all members directly.
+ *
+ * @param members the latest known member list, which always belongs to the cached cluster if a cluster is cached
+ * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
+ *     members have reported the same leader and term since the confirmation
+ * @param localId the ID of the local member, or empty if it has never responded. Never taken from a different cluster
+ * @param observations one observation per member
+ * @param alarms the active alarms, or empty if {@code alarmsFailure} is present
+ * @param alarmsFailure the error from reading the alarms
+ * @param observedAtNanos the time of the probe, from {@link System#nanoTime}
+ * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
+ * @param otherClusters other clusters that are live at the addresses of current or former members
+ * @param peerTlsFailures the peers to which the local member could not reconnect with the TLS files now on disk
+ * @param connectivity the connectivity problems derived from previous checks
+ */
+public record ClusterView(
+        Optional<MemberList> members,
+        Duration listAge,
+        Optional<MemberId> localId,
+        List<MemberObservation> observations,
+        List<Alarm> alarms,
+        Optional<String> alarmsFailure,
+        long observedAtNanos,
+        Optional<ClusterMismatch> clusterMismatch,
+        DataLoss dataLoss,
+        List<OtherCluster> otherClusters,
+        Map<Member, TlsFailure> peerTlsFailures,
+        Connectivity connectivity) {
+
+    /** The ID that etcd derives from its default peer URL and token. */
+    private static final ClusterId DEFAULT_ID = ClusterId.parse("cdf818194e3a8c32");
+
+    /** Returns a builder for a view that is initially empty. */
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    public Builder toBuilder() {
+        return builder()
+                .members(members)
+                .listAge(listAge)
+                .localId(localId)
+                .observations(observations)
+                .alarms(alarms)
+                .alarmsFailure(alarmsFailure)
+                .observedAtNanos(observedAtNanos)
+                .clusterMismatch(clusterMismatch)
+                .dataLoss(dataLoss)
+                .otherClusters(otherClusters)
+                .peerTlsFailures(peerTlsFailures)
+                .connectivity(connectivity);
+    }
+
+    /**
+     * Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID.
+     *
+     * @param hasKnownMember whether it contains a known current or former member of this agent's cluster
+     * @param joinable false if the peer URLs of all its voters refuse connections
+     * @param alarms its alarms, which are read only while another cluster responds at the local endpoint
+     */
+    public record OtherCluster(
+            URI endpoint, MemberList members, boolean hasKnownMember, boolean joinable, List<Alarm> alarms) {
+
+        public OtherCluster(URI endpoint, MemberList members) {
+            this(endpoint, members, false, true, List.of());
+        }
+
+        public String describe() {
+            return "cluster " + members.clusterId().hex() + " at " + endpoint;
+        }
+    }
+
+    /**
+     * The loss of data that was known to be durable. Detection relies on previous checks and etcd's log, because a
+     * rolled-back member is indistinguishable from a healthy member once it has caught up.
+     *
+     * @param members a description of each rollback, as a sentence that names the member and has no final period
+     * @param claims the rollbacks among {@code members} whose only evidence is a record in etcd
+     * @param cluster a description of the acknowledged writes that the cluster has lost, if any
+     * @param unsupportedKeys the high-water records that a newer agent may have written. They could report a loss in a
+     *     format that this agent does not support
+     */
+    public record DataLoss(
+            Map<MemberId, String> members,
+            Map<MemberId, RollbackDetector.Claim> claims,
+            Optional<String> cluster,
+            List<String> unsupportedKeys) {
+
+        public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty(), List.of());
+
+        /** Returns a message that describes the first unsupported key, if any. */
+        public Optional<String> describeUnsupportedKey() {
+            return unsupportedKeys.stream()
+                    .findFirst()
+                    .map(key -> "Cannot determine whether a member was rolled back: " + key
+                            + " is malformed or was written by a newer etcd-agent.");
+        }
+    }
+
+    /**
+     * The result of querying one member.
+     *
+     * @param endpoint the client URL that responded, or the first client URL if none responded. Empty if the member has
+     *     no client URL
+     * @param status the member's status, or empty if it did not respond
+     * @param readFailure the error from the linearizable read. Empty if the read succeeded or was skipped, as it is for
+     *     learners and unstarted members
+     * @param statusFailure the error from the status call. Empty if it succeeded or the member has no endpoint
+     * @param tlsFailure present if the status call failed in the TLS handshake
+     * @param rejectsAgent whether the status call failed in the TLS handshake or for lack of valid credentials
+     */
+    public record MemberObservation(
+            Member member,
+            Optional<URI> endpoint,
+            Optional<MemberStatus> status,
+            Optional<String> readFailure,
+            Optional<String> statusFailure,
+            Liveness liveness,
+            Optional<TlsFailure> tlsFailure,
+            boolean rejectsAgent) {
+
+        /** Creates an observation whose liveness is derived from the status alone. */
+        public MemberObservation(
+                Member member,
+                Optional<URI> endpoint,
+                Optional<MemberStatus> status,
+                Optional<String> readFailure,
+                Optional<String> statusFailure) {
+            this(
+                    member,
+                    endpoint,
+                    status,
+                    readFailure,
+                    statusFailure,
+                    status.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN,
+                    Optional.empty(),
+                    false);
+        }
+
+        /** Returns whether the member has joined, responds and, if it is a voter, serves linearizable reads. */
+        public boolean isHealthy() {
+            return member.isStarted() && status.isPresent() && readFailure.isEmpty();
+        }
+
+        public boolean isLeader() {
+            return status.isPresent() && status.get().isLeader();
+        }
+
+        MemberObservation withStatus(MemberStatus newStatus) {
+            return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
+        }
+
+        MemberObservation withReadFailure(String reason) {
+            return new MemberObservation(
+                    member, endpoint, status, Optional.of(reason), statusFailure, liveness, tlsFailure, rejectsAgent);
+        }
+
+        public MemberObservation withLiveness(Liveness newLiveness) {
+            return new MemberObservation(
+                    member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure, rejectsAgent);
+        }
+    }
+
+    /**
+     * The local endpoint is served by a member of a different cluster, because etcd was started with different data or
+     * the endpoint is misconfigured. The agent never treats that member as the local member.
+     *
+     * @param cacheFile the file that records the expected cluster
+     */
+    public record ClusterMismatch(ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile) {
+
+        public String describe() {
+            return "The local endpoint is served by member " + member.hex() + " of cluster " + actualCluster.hex()
+                    + ", but this agent belongs to cluster " + expectedCluster.hex() + " (recorded in " + cacheFile
+                    + ").";
+        }
+    }
+
+    /** Returns all statuses, including those returned by a different member than the one queried. */
+    public Stream<MemberStatus> statuses() {
+        return observations.stream().flatMap(observation -> observation.status().stream());
+    }
+
+    /** Returns the status of each member, omitting statuses returned by a different member than the one queried. */
+    public Map<Member, MemberStatus> statusByMember() {
+        Map<Member, MemberStatus> statuses = new LinkedHashMap<>();
+        for (MemberObservation observation : observations) {
+            observation
+                    .status()
+                    .filter(status ->
+                            status.memberId().equals(observation.member().id()))
+                    .ifPresent(status -> statuses.put(observation.member(), status));
+        }
+        return statuses;
+    }
+
+    /** Returns the highest commit index reported by any member, or 0 if none responded. */
+    public long maxCommitIndex() {
+        return statuses().mapToLong(MemberStatus::raftIndex).max().orElse(0);
+    }
+
+    /** Returns the leader's commit index, or empty if no member reports itself as leader. */
+    public Optional<Long> leaderCommitIndex() {
+        return statuses()
+                .filter(MemberStatus::isLeader)
+                .map(MemberStatus::raftIndex)
+                .max(Long::compare);
+    }
+
+    /** Returns the rolled-back members. See {@link DataLoss#members}. */
+    public Map<MemberId, String> rolledBackMembers() {
+        return dataLoss.members();
+    }
+
+    public ClusterView withOtherClusters(List<OtherCluster> others) {
+        return toBuilder().otherClusters(others).build();
+    }
+
+    /** Returns a copy with the results of {@link NewConnectionProbe}. */
+    public ClusterView withNewConnections(
+            List<MemberObservation> newObservations, Map<Member, TlsFailure> peerFailures) {
+        return toBuilder()
+                .observations(newObservations)
+                .peerTlsFailures(peerFailures)
+                .build();
+    }
+
+    /** Returns whether at least two clusters accept writes. */
+    public boolean isSplit() {
+        return distinctOtherClusters().size() + (servingVoters().isEmpty() ? 0 : 1) > 1;
+    }
+
+    /** Returns the other cluster that serves the local endpoint, provided that it is the only live cluster. */
+    public Optional<OtherCluster> replacementCluster() {
+        if (clusterMismatch.isEmpty() || isSplit()) {
+            return Optional.empty();
+        }
+        ClusterId actualCluster = clusterMismatch.get().actualCluster();
+        return otherClusters.stream()
+                .filter(other -> other.members().clusterId().equals(actualCluster))
+                .findFirst();
+    }
+
+    /**
+     * Returns the live cluster that has replaced this one, which has no quorum: a rebuild, a restore, a fork, or the
+     * original of a discarded one. The member lists need not overlap, because either may have dropped the other's members.
+     */
+    public Optional<OtherCluster> successor() {
+        return replacementCluster()
+                .or(() -> otherClusters.stream()
+                        .filter(other -> servingVoters().isEmpty())
+                        .filter(other -> other.hasKnownMember()
+                                || other.members()
+                                        .clusterId()
+                                        .equals(members.orElseThrow().clusterId())
+                                || OtherClusterDetector.isRebuiltFrom(
+                                        members.orElseThrow().members(), other.members()))
+                        .findFirst());
+    }
+
+    /**
+     * Returns whether the cluster is serving without acknowledged writes that the local member, which is not, may still
+     * have. Its log may then have diverged, which the positions no longer show once the cluster has overtaken it.
+     */
+    public boolean mayLackLocalWrites() {
+        return dataLoss.cluster().isPresent()
+                && quorum() == Quorum.SERVING
+                && localMember().filter(member -> !isServing(member)).isPresent();
+    }
+
+    /** Returns each other cluster once, although it may be live at several endpoints. */
+    public List<OtherCluster> distinctOtherClusters() {
+        Map<MemberList, OtherCluster> clusters = new LinkedHashMap<>();
+        otherClusters.forEach(other -> clusters.putIfAbsent(other.members(), other));
+        return List.copyOf(clusters.values());
+    }
+
+    /** Describes the other live clusters in a sentence, if there are any. */
+    public Optional<String> describeOtherClusters() {
+        String prefix = isSplit()
+                ? "Two clusters are live and accept writes: " + (servingVoters().isEmpty() ? "" : "this cluster and ")
+                : "This node's cluster has no quorum, but another cluster is live: ";
+        boolean fromDefaults = otherClusters.stream()
+                .map(OtherCluster::members)
+                .anyMatch(list ->
+                        list.clusterId().equals(DEFAULT_ID) && list.members().size() == 1);
+        String cause = fromDefaults && isSplit()
+                ? " etcd first ran with its defaults there, and ignores ETCD_INITIAL_CLUSTER once it has data."
+                : "";
+        return distinctOtherClusters().stream()
+                .map(OtherCluster::describe)
+                .reduce((first, next) -> first + ", " + next)
+                .map(others -> prefix + others + "." + cause);
+    }
+
+    /** Returns the members whose client port fails the TLS handshake, in member list order. */
+    public Map<Member, TlsFailure> clientTlsFailures() {
+        Map<Member, TlsFailure> failures = new LinkedHashMap<>();
+        for (MemberObservation observation : observations) {
+            observation.tlsFailure().ifPresent(failure -> failures.put(observation.member(), failure));
+        }
+        return failures;
+    }
+
+    /**
+     * Returns whether a majority of the voters fail the TLS handshake. They may still have a quorum over their
+     * established connections.
+     */
+    public boolean isMajorityFailingTls() {
+        long failingVoters = clientTlsFailures().keySet().stream()
+                .filter(member -> !member.learner())
+                .count();
+        return members.isPresent() && failingVoters >= members.get().quorum();
+    }
+
+    public Quorum quorum() {
+        if (members.isEmpty()) {
+            return Quorum.UNKNOWN;
+        }
+        if (!servingVoters().isEmpty()) {
+            return Quorum.SERVING;
+        }
+        MemberList list = members.get();
+        if (list.voters().stream()
+                        .filter(voter -> liveness(voter) != Liveness.DEAD)
+                        .count()
+                < list.quorum()) {
+            return Quorum.LOST;
+        }
+        return observations.stream().anyMatch(MemberObservation::rejectsAgent) ? Quorum.UNKNOWN : Quorum.UNREACHABLE;
+    }
+
+    boolean isFullyHealthy() {
+        return members.isPresent()
+                && !isListStale()
+                && localId.isPresent()
+                && clusterMismatch.isEmpty()
+                && alarms.isEmpty()
+                && alarmsFailure.isEmpty()
+                && members.get().members().stream().allMatch(this::isHealthy);
+    }
+
+    /**
+     * Returns the endpoints for accessing the agents' keys, in order of preference: healthy remote voters, other remote
+     * voters, and finally the local member, which this agent may be about to stop. Learners are omitted because they
+     * reject the requests that the lock and the disruption record need.
+     *
+     * @return distinct endpoints, always including the local one
+     */
+    public List<URI> endpointsRemoteFirst(URI localEndpoint) {
+        return Stream.concat(
+                        observations.stream()
+                                .filter(observation -> !isLocal(observation.member()))
+                                .filter(observation -> !observation.member().learner())
+                                .sorted(Comparator.comparing(observation -> !observation.isHealthy()))
+                                .map(MemberObservation::endpoint)
+                                .flatMap(Optional::stream),
+                        Stream.of(localEndpoint))
+                .distinct()
+                .toList();
+    }
+
+    boolean isLocal(Member member) {
+        return member.id().equals(localId.orElse(null));
+    }
+
+    /** Returns whether the member list is unconfirmed: it is cached, or comes from a member without a quorum. */
+    public boolean isListStale() {
+        return !listAge.isZero();
+    }
+
+    /** Returns the voters that serve linearizable reads. A single serving voter proves that there is a quorum. */
+    public List<Member> servingVoters() {
+        return members.map(MemberList::voters).orElse(List.of()).stream()
+                .filter(this::isServing)
+                .toList();
+    }
+
+    /** Returns the endpoints at which the {@link #servingVoters} have responded. */
+    public List<URI> servingEndpoints() {
+        return servingVoters().stream()
+                .flatMap(voter -> observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
+                .toList();
+    }
+
+    /** Returns whether the member repeatedly loses contact with the cluster. It may be healthy at the moment. */
+    public boolean isFlapping(Member member) {
+        return connectivity.flapping().containsKey(member.id());
+    }
+
+    /** Returns the failure tolerance of the current member list. Flapping members do not count as healthy. */
+    public FailureTolerance failureTolerance() {
+        return failureTolerance(members.map(MemberList::voters).orElse(List.of()));
+    }
+
+    /** Returns the failure tolerance that would remain after the member is removed. */
+    public FailureTolerance failureToleranceWithout(MemberId removed) {
+        return failureTolerance(members.map(MemberList::voters).orElse(List.of()).stream()
+                .filter(voter -> !voter.id().equals(removed))
+                .toList());
+    }
+
+    private FailureTolerance failureTolerance(List<Member> voters) {
+        long healthyVoters = voters.stream()
+                .filter(voter -> problems(voter).isEmpty() && !isFlapping(voter))
+                .count();
+        return FailureTolerance.of(voters.size(), (int) healthyVoters);
+    }
+
+    /** Returns the local member, or empty if it is unknown or not on the member list. */
+    public Optional<Member> localMember() {
+        return localId.flatMap(this::find);
+    }
+
+    /** Returns whether a quorum confirms that the member is not on the member list. */
+    public boolean confirmsAbsenceOf(MemberId id) {
+        return members.isPresent() && !isListStale() && find(id).isEmpty();
+    }
+
+    public Optional<Member> find(MemberId id) {
+        return members.flatMap(list -> list.find(id));
+    }
+
+    public Optional<MemberObservation> observation(MemberId id) {
+        for (MemberObservation observation : observations) {
+            if (observation.member().id().equals(id)) {
+                return Optional.of(observation);
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** Returns the member's liveness, which is unknown if the member was not probed. */
+    public Liveness liveness(Member member) {
+        return observation(member.id()).map(MemberObservation::liveness).orElse(Liveness.UNKNOWN);
+    }
+
+    /** Returns the status received from the member's endpoint. */
+    public Optional<MemberStatus> status(MemberId id) {
+        return observation(id).flatMap(MemberObservation::status);
+    }
+
+    /** Returns the member's name and ID, or just the ID if it is not on the member list. */
+    public String label(MemberId id) {
+        return find(id).map(Member::label).orElse(id.hex());
+    }
+
+    /**
+     * Returns whether the member is serving and was not rolled back. Always false if the cluster has lost acknowledged
+     * writes.
+     */
+    public boolean isHealthy(Member member) {
+        return unhealthyReason(member).isEmpty();
+    }
+
+    /**
+     * Returns whether the member itself responds and, if it is a voter, serves linearizable reads. This is stricter
+     * than {@link MemberObservation#isHealthy}: the response must come from the expected member in the expected
+     * cluster. If several members advertise {@code localhost}, for example, a single member responds for all of them.
+     */
+    public boolean isServing(Member member) {
+        return unavailableReason(member).isEmpty();
+    }
+
+    /**
+     * Returns why the member is unhealthy, as a sentence that names the member and has no final period. All members are
+     * unhealthy if the cluster has lost acknowledged writes, because stopping any member could remove the last copy of
+     * those writes.
+     */
+    public Optional<String> unhealthyReason(Member member) {
+        List<String> problems = problems(member);
+        if (!problems.isEmpty()) {
+            return Optional.of(String.join(". ", problems));
+        }
+        return dataLoss.cluster().isPresent()
+                ? Optional.of(member.label() + " is in a cluster that has lost acknowledged writes")
+                : Optional.empty();
+    }
+
+    /**
+     * Returns the member's own problems, as sentences without a final period. A rolled-back member is unhealthy even if
+     * it is serving, because it may be missing acknowledged writes.
+     */
+    List<String> problems(Member member) {
+        return Stream.concat(
+                        Stream.ofNullable(rolledBackMembers().get(member.id())), unavailableReason(member).stream())
+                .toList();
+    }
+
+    /**
+     * Returns why the member is not {@link #isServing serving}, as a sentence that names it and has no final period.
+     */
+    public Optional<String> unavailableReason(Member member) {
+        String label = member.label();
+        if (!member.isStarted()) {
+            return Optional.of(label + " was added but has not joined yet");
+        }
+        MemberObservation observation = observation(member.id()).orElse(null);
+        if (observation == null) {
+            return Optional.of(label + " was not probed");
+        }
+        MemberStatus status = observation.status().orElse(null);
+        if (status == null) {
+            return Optional.of(
+                    label + " is unreachable: " + observation.statusFailure().orElse("no client URL"));
+        }
+        if (!status.memberId().equals(member.id())) {
+            return Optional.of(label + " is unreachable: its URL is served by member "
+                    + status.memberId().hex());
+        }
+        if (members.isPresent() && !status.clusterId().equals(members.get().clusterId())) {
+            return Optional.of(
+                    label + " belongs to another cluster (" + status.clusterId().hex() + ")");
+        }
+        if (!observation.isHealthy()) {
+            return Optional.of(label + " cannot serve linearizable reads: "
+                    + observation.readFailure().orElse("not joined yet"));
+        }
+        return Optional.empty();
+    }
+
+    /** Builds a {@link ClusterView}. */
+    public static final class Builder {
+
+        private Optional<MemberList> members = Optional.empty();
+        private Duration listAge = Duration.ZERO;
+        private Optional<MemberId> localId = Optional.empty();
+        private List<MemberObservation> observations = List.of();
+        private List<Alarm> alarms = List.of();
+        private Optional<String> alarmsFailure = Optional.empty();
+        private long observedAtNanos;
+        private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
+        private DataLoss dataLoss = DataLoss.NONE;
+        private List<OtherCluster> otherClusters = List.of();
+        private Map<Member, TlsFailure> peerTlsFailures = Map.of();
+        private Connectivity connectivity = Connectivity.STABLE;
+
+        private Builder() {}
+
+        public Builder members(Optional<MemberList> members) {
+            this.members = members;
+            return this;
+        }
+
+        public Builder listAge(Duration listAge) {
+            this.listAge = listAge;
+            return this;
+        }
+
+        public Builder localId(Optional<MemberId> localId) {
+            this.localId = localId;
+            return this;
+        }
+
+        public Builder observations(List<MemberObservation> observations) {
+            this.observations = observations;
+            return this;
+        }
+
+        public Builder alarms(List<Alarm> alarms) {
+            this.alarms = alarms;
+            return this;
+        }
+
+        public Builder alarmsFailure(Optional<String> alarmsFailure) {
+            this.alarmsFailure = alarmsFailure;
+            return this;
+        }
+
+        public Builder observedAtNanos(long observedAtNanos) {
+            this.observedAtNanos = observedAtNanos;
+            return this;
+        }
+
+        public Builder clusterMismatch(Optional<ClusterMismatch> clusterMismatch) {
+            this.clusterMismatch = clusterMismatch;
+            return this;
+        }
+
+        public Builder dataLoss(DataLoss dataLoss) {
+            this.dataLoss = dataLoss;
+            return this;
+        }
+
+        public Builder otherClusters(List<OtherCluster> otherClusters) {
+            this.otherClusters = otherClusters;
+            return this;
+        }
+
+        public Builder peerTlsFailures(Map<Member, TlsFailure> peerTlsFailures) {
+            this.peerTlsFailures = peerTlsFailures;
+            return this;
+        }
+
+        public Builder connectivity(Connectivity connectivity) {
+            this.connectivity = connectivity;
+            return this;
+        }
+
+        public ClusterView build() {
+            return new ClusterView(
+                    members,
+                    listAge,
+                    localId,
+                    observations,
+                    alarms,
+                    alarmsFailure,
+                    observedAtNanos,
+                    clusterMismatch,
+                    dataLoss,
+                    otherClusters,
+                    peerTlsFailures,
+                    connectivity);
+        }
+    }
+}

@@ -1,0 +1,46 @@
+package io.etcdagent.daemon.observation.cluster;
+
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import java.time.Instant;
+import java.util.Optional;
+
+/**
+ * The result of one check of the cluster and the local unit.
+ *
+ * @param unit the unit's state, or empty if it could not be read
+ * @param unitFailure the error from reading the unit's state
+ * @param observedAt the wall-clock time at which the check finished, for display only
+ * @param externalChange the latest recent stop or restart of etcd that this agent did not cause
+ */
+public record HealthObservation(
+        ClusterView cluster,
+        Optional<UnitState> unit,
+        Optional<UnitException> unitFailure,
+        Instant observedAt,
+        Optional<ExternalChange> externalChange) {
+
+    /** Creates an observation without an external change. */
+    public HealthObservation(
+            ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
+        this(cluster, unit, unitFailure, observedAt, Optional.empty());
+    }
+
+    /** Returns an empty observation that reports the given reason. */
+    static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {
+        return new HealthObservation(
+                ClusterView.builder()
+                        .alarmsFailure(Optional.of(reason))
+                        .observedAtNanos(observedAtNanos)
+                        .build(),
+                Optional.empty(),
+                Optional.of(new UnitException(reason)),
+                observedAt);
+    }
+
+    /** Returns why the unit's state could not be read. */
+    public String unitFailureMessage() {
+        return unitFailure.map(UnitException::getMessage).orElse("unknown error");
+    }
+}

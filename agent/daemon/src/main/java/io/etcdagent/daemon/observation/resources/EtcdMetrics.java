@@ -1,0 +1,172 @@
+package io.etcdagent.daemon.observation.resources;
+
+import io.etcdagent.daemon.etcd.client.EtcdHttp;
+import java.io.IOException;
+import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.OptionalDouble;
+import java.util.regex.Pattern;
+
+/**
+ * One scrape of etcd's metrics endpoint. Values are cumulative since etcd started, in seconds and bytes. Not every etcd
+ * version reports the optional values.
+ *
+ * @param timestampNanos the time of the scrape, on a monotonic clock
+ * @param leaderChanges the number of leader changes seen, including the first election
+ * @param quota the database size limit, or a negative value if unlimited
+ * @param compactRevision the revision of the latest compaction, which is not positive if there has been none
+ * @param sendingSnapshot whether a snapshot is being sent to a client or a peer
+ */
+public record EtcdMetrics(
+        long timestampNanos,
+        Histogram walFsync,
+        Histogram backendCommit,
+        double leaderChanges,
+        OptionalDouble quota,
+        OptionalDouble compactRevision,
+        OptionalDouble slowApplies,
+        OptionalDouble proposalsPending,
+        OptionalDouble proposalsFailed,
+        boolean sendingSnapshot) {
+
+    private static final String SNAPSHOT_SERIES =
+            "(?:etcd_network_snapshot_send_inflights_total|grpc_server_(?:started|handled)_total(?=\\S*\"Snapshot\"))\\S*";
+
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
+
+    private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
+
+    /** Matches one line of a disk, server or storage metric in the Prometheus text format. */
+    static final Pattern SAMPLE = Pattern.compile(SNAPSHOT_SERIES + " " + NUMBER
+            + "|etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
+
+    /**
+     * A latency histogram.
+     *
+     * @param buckets in ascending order, excluding {@code +Inf}
+     * @param sum the sum of all observations, in seconds
+     */
+    public record Histogram(List<Bucket> buckets, long count, double sum) {
+
+        /** The cumulative count of observations up to and including the bound. */
+        public record Bucket(double bound, long count) {}
+
+        /** Returns the observations added since the previous snapshot. */
+        Histogram since(Histogram previous) {
+            return new Histogram(
+                    buckets.stream()
+                            .map(bucket ->
+                                    new Bucket(bucket.bound(), bucket.count() - previous.countUpTo(bucket.bound())))
+                            .toList(),
+                    count - previous.count,
+                    sum - previous.sum);
+        }
+
+        private long countUpTo(double bound) {
+            return buckets.stream()
+                    .filter(bucket -> bucket.bound() == bound)
+                    .mapToLong(Bucket::count)
+                    .sum();
+        }
+
+        /**
+         * Estimates a quantile as Prometheus does: by linear interpolation within a bucket, capped at the largest
+         * bound. The result is undefined for an empty histogram.
+         *
+         * @param fraction between 0 and 1
+         */
+        double quantile(double fraction) {
+            double rank = fraction * (double) count;
+            double lowerBound = 0;
+            long lowerCount = 0;
+            for (Bucket bucket : buckets) {
+                if ((double) bucket.count() >= rank && bucket.count() > lowerCount) {
+                    return lowerBound
+                            + (bucket.bound() - lowerBound)
+                                    * (rank - lowerCount)
+                                    / (double) (bucket.count() - lowerCount);
+                }
+                lowerBound = bucket.bound();
+                lowerCount = bucket.count();
+            }
+            return lowerBound;
+        }
+    }
+
+    /**
+     * Scrapes the first URL that serves the metrics.
+     *
+     * @throws IOException if all URLs fail. The message lists each error
+     */
+    static EtcdMetrics read(EtcdHttp http, List<URI> urls, long timestampNanos) throws IOException {
+        List<String> failures = new ArrayList<>();
+        for (URI url : urls) {
+            try {
+                return parse(http.readMetrics(url, SAMPLE, REQUEST_TIMEOUT), timestampNanos);
+            } catch (IOException e) {
+                failures.add(url + "/metrics: " + e.getMessage());
+            }
+        }
+        throw new IOException(String.join("; ", failures));
+    }
+
+    /**
+     * Parses the lines of a metrics page that match {@link #SAMPLE}.
+     *
+     * @throws IOException if the page is truncated or not from etcd
+     */
+    static EtcdMetrics parse(List<String> lines, long timestampNanos) throws IOException {
+        Map<String, Double> samples = new LinkedHashMap<>();
+        lines.stream().map(line -> line.split(" ", 2)).forEach(pair -> samples.put(pair[0], Double.valueOf(pair[1])));
+        return new EtcdMetrics(
+                timestampNanos,
+                histogram(samples, "etcd_disk_wal_fsync_duration_seconds"),
+                histogram(samples, "etcd_disk_backend_commit_duration_seconds"),
+                required(samples, "etcd_server_leader_changes_seen_total"),
+                optional(samples, "etcd_server_quota_backend_bytes"),
+                optional(samples, "etcd_debugging_mvcc_compact_revision"),
+                optional(samples, "etcd_server_slow_apply_total"),
+                optional(samples, "etcd_server_proposals_pending"),
+                optional(samples, "etcd_server_proposals_failed_total"),
+                sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
+                        || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total"));
+    }
+
+    private static double sum(Map<String, Double> samples, String name) {
+        return samples.entrySet().stream()
+                .filter(sample -> sample.getKey().startsWith(name))
+                .mapToDouble(Map.Entry::getValue)
+                .sum();
+    }
+
+    private static Histogram histogram(Map<String, Double> samples, String name) throws IOException {
+        String bucketPrefix = name + "_bucket{le=\"";
+        List<Histogram.Bucket> buckets = new ArrayList<>();
+        samples.forEach((sample, value) -> {
+            if (sample.startsWith(bucketPrefix)) {
+                String bound = sample.substring(bucketPrefix.length(), sample.indexOf('"', bucketPrefix.length()));
+                buckets.add(new Histogram.Bucket(Double.parseDouble(bound), value.longValue()));
+            }
+        });
+        return new Histogram(buckets, (long) required(samples, name + "_count"), required(samples, name + "_sum"));
+    }
+
+    private static double required(Map<String, Double> samples, String name) throws IOException {
+        return optional(samples, name)
+                .orElseThrow(() -> new IOException(name + " is missing: the response is truncated or not from etcd"));
+    }
+
+    private static OptionalDouble optional(Map<String, Double> samples, String name) {
+        Double value = samples.get(name);
+        return value == null ? OptionalDouble.empty() : OptionalDouble.of(value);
+    }
+
+    /** Returns whether both scrapes may come from the same etcd process. A counter that decreased means a restart. */
+    boolean isSameProcess(EtcdMetrics previous) {
+        return walFsync.count() >= previous.walFsync.count();
+    }
+}

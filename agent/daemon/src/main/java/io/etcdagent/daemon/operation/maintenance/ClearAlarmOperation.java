@@ -1,0 +1,543 @@
+package io.etcdagent.daemon.operation.maintenance;
+
+import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.gates.ClearAlarmGates;
+import io.etcdagent.daemon.decision.gates.DiskSpaceGate;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
+import io.etcdagent.protocol.Phase;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
+
+/**
+ * Clears a NOSPACE alarm: compacts the history, defragments the members one at a time with the leader last, and disarms
+ * the alarms. etcd grants no leases during the alarm, so the restart lock is unavailable. Instead, the operation checks
+ * before each defragmentation that all members are healthy and that no other disruption is in progress.
+ *
+ * <p>If the agent crashes, the operation is not resumed, but it can be repeated on any node.
+ */
+final class ClearAlarmOperation extends Operation {
+
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+
+    /** etcd compacts in small batches with pauses in between, so that it does not block clients. */
+    private static final Duration COMPACT_TIMEOUT = Duration.ofMinutes(30);
+
+    /** Longer than the pause between two compaction batches. */
+    private static final Duration COMPACTION_POLL_INTERVAL = Duration.ofSeconds(1);
+
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(300);
+
+    /** At least 10% of the quota must be free afterward, or the alarm would soon be raised again. */
+    private static final int HEADROOM_DIVISOR = 10;
+
+    private static final NextStep RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");
+
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final RestartLock lock;
+    private final GateCheck stopGates;
+    private final Duration verifyTimeout;
+    private final EtcdFailover etcd;
+    private final StorageLimits storage;
+    private final String probeKey;
+
+    /** The quota of the local member, read at the start of the operation. Assumed to be the same on all members. */
+    private OptionalLong quota = OptionalLong.empty();
+
+    /** The disk space gate failures for members that need defragmentation but were skipped. */
+    private final List<GateView> diskSpaceFailures = new ArrayList<>();
+
+    ClearAlarmOperation(
+            OperationRun run,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            RestartLock lock,
+            GateCheck stopGates,
+            Duration verifyTimeout,
+            EtcdFailover etcd,
+            StorageLimits storage,
+            String probeKey) {
+        super(run);
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
+        this.lock = lock;
+        this.stopGates = stopGates;
+        this.verifyTimeout = verifyTimeout;
+        this.etcd = etcd;
+        this.storage = storage;
+        this.probeKey = probeKey;
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        try {
+            run.enterPhase(Phase.CHECK, "checking the gates");
+            ClusterView initialCluster = requireGates();
+            reportPlan(initialCluster);
+            long compactRevision = compact();
+            int defragmentedCount = defragmentAll();
+            if (!diskSpaceFailures.isEmpty()) {
+                long maxDbSize = initialCluster
+                        .statuses()
+                        .mapToLong(MemberStatus::dbSize)
+                        .max()
+                        .orElse(0);
+                Notice notice = notClearedNotice(
+                                "Some members may not have enough disk space to defragment.", defragmentedCount)
+                        .withDetail("Free up disk space on those hosts, or raise the quota.");
+                throw OperationAbortedException.incomplete(withQuotaSteps(notice, maxDbSize), diskSpaceFailures);
+            }
+            return disarm(recheckGates(defragmentedCount), totalSize(initialCluster), compactRevision);
+        } catch (OperationAbortedException e) {
+            return run.undo(e);
+        }
+    }
+
+    /** Checks the gates and reports the plan. */
+    @Override
+    protected OperationResult dryRun() {
+        enterDryRun();
+        try {
+            reportPlan(requireGates());
+            return dryRunResult(List.of());
+        } catch (OperationAbortedException e) {
+            OperationResult result = e.toResult(run.request().kind());
+            return result.gates().isEmpty() ? result : dryRunResult(result.gates());
+        }
+    }
+
+    /** Returns the notice for a failure after the compaction. */
+    private static Notice notClearedNotice(String cause, int defragmentedCount) {
+        return Notice.of("The alarm was not cleared.")
+                .withDetail(cause)
+                .withDetail("The history was compacted, and " + defragmentedCount
+                        + (defragmentedCount == 1 ? " member was" : " members were") + " defragmented.");
+    }
+
+    /**
+     * Returns the notice for a failure during a defragmentation, when the number of defragmented members is uncertain.
+     */
+    private static Notice notClearedNotice(String cause) {
+        return Notice.of("The alarm was not cleared.").withDetail(cause).withDetail("The history was compacted.");
+    }
+
+    /** Like {@link OperationRun#enterPhase}, but on failure reports that the history has already been compacted. */
+    private void enterPhaseAfterCompaction(Phase phase, String message) throws OperationAbortedException {
+        try {
+            run.enterPhase(phase, message);
+        } catch (OperationAbortedException e) {
+            throw retryableFailure(notClearedNotice(String.valueOf(e.getMessage())), List.of());
+        }
+    }
+
+    private static OperationAbortedException retryableFailure(Notice notice, List<GateView> failedGates) {
+        return OperationAbortedException.incomplete(notice.withNext(RETRY), failedGates);
+    }
+
+    // ---- gates ----
+
+    private List<GateView> failedGates(ClusterView cluster) {
+        return Gate.failed(ClearAlarmGates.check(new ClearAlarmGates.NospaceContext(
+                cluster,
+                cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
+                stopGates.recordState(cluster, disruption -> false))));
+    }
+
+    private Optional<List<String>> lockQueue() {
+        try {
+            return Optional.of(
+                    lock.queue().entries().stream().map(lock::describe).toList());
+        } catch (CoordinationException e) {
+            return Optional.empty();
+        }
+    }
+
+    private ClusterView requireGates() throws OperationAbortedException {
+        ClusterView cluster = observer.observeCluster();
+        List<GateView> failedGates = failedGates(cluster);
+        if (!failedGates.isEmpty()) {
+            throw OperationAbortedException.refused(failedGates);
+        }
+        return cluster;
+    }
+
+    /**
+     * Checks the gates again before the next step. The history has already been compacted, so a failed gate fails the
+     * operation instead of refusing it.
+     */
+    private ClusterView recheckGates(int defragmentedCount) throws OperationAbortedException {
+        ClusterView cluster = observer.observeCluster();
+        List<GateView> failedGates = failedGates(cluster);
+        if (!failedGates.isEmpty()) {
+            throw retryableFailure(
+                    notClearedNotice("A gate failed during the operation.", defragmentedCount), failedGates);
+        }
+        return cluster;
+    }
+
+    /** Returns the members in defragmentation order: by ID, with the leader last. Learners cannot be defragmented. */
+    private static List<MemberObservation> votersLeaderLast(ClusterView cluster) {
+        return cluster.observations().stream()
+                .filter(observation -> !observation.member().learner())
+                .sorted(Comparator.comparing(MemberObservation::isLeader)
+                        .thenComparing(observation -> observation.member().id()))
+                .toList();
+    }
+
+    private static long totalSize(ClusterView cluster) {
+        return cluster.statuses().mapToLong(MemberStatus::dbSize).sum();
+    }
+
+    // ---- the plan ----
+
+    private void reportPlan(ClusterView cluster) throws OperationAbortedException {
+        long latestRevision;
+        try {
+            latestRevision = etcd.call(CALL_TIMEOUT, EtcdConnection::revision);
+        } catch (EtcdException e) {
+            throw OperationAbortedException.failed(e);
+        }
+        OptionalLong configuredQuota = storage.quota().get();
+        quota = configuredQuota.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configuredQuota;
+        List<MemberObservation> members = votersLeaderLast(cluster);
+        String alarms = cluster.alarms().stream()
+                .map(alarm -> alarm.kind() + " on " + cluster.label(alarm.member()))
+                .collect(Collectors.joining(", "));
+        String sizes = members.stream().map(ClearAlarmOperation::describeSize).collect(Collectors.joining(", "));
+        String order = members.stream()
+                .map(observation -> observation.member().label())
+                .collect(Collectors.joining(", then "));
+        if (run.request().dryRun()) {
+            run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configuredQuota));
+            run.reportProgress("database files: " + sizes);
+            run.reportProgress("would compact the history up to revision " + compactRevision(latestRevision)
+                    + " (latest: " + latestRevision + "), after which reads and watches of older revisions fail");
+            run.reportProgress(
+                    "would defragment " + order + "; a member is unresponsive while it is being defragmented");
+            if (members.size() > 1) {
+                run.reportProgress(
+                        "would skip the other members if the first database does not shrink well below the quota");
+            }
+            run.reportProgress("would disarm the alarms and test a write on every member");
+        }
+        // Only warn here. Compaction reduces the required space, so the gate is enforced after the compaction.
+        Gate.failed(members.stream()
+                        .map(member -> checkDiskSpace(member, cluster))
+                        .toList())
+                .forEach(gate -> run.reportProgress(
+                        "one member will be skipped unless compaction frees enough space: " + gate.evidence()));
+    }
+
+    private static String describeQuota(OptionalLong quota) {
+        if (quota.isEmpty()) {
+            return "unknown";
+        }
+        return quota.getAsLong() < 0 ? "disabled" : FileSize.format(quota.getAsLong());
+    }
+
+    private GateView checkDiskSpace(MemberObservation member, ClusterView cluster) {
+        MemberId id = member.member().id();
+        boolean isLocal = id.equals(cluster.localId().orElse(null));
+        return DiskSpaceGate.checkForAlarmClearing(
+                member,
+                isLocal,
+                isLocal ? storage.localFree().get() : storage.reportedFree().apply(id),
+                localEtcd.etcdctl(member.endpoint()));
+    }
+
+    private static String describeSize(MemberObservation observation) {
+        MemberStatus status = observation.status().orElseThrow();
+        return observation.member().label() + " " + FileSize.format(status.dbSize()) + " ("
+                + FileSize.format(status.dbSizeInUse()) + " in use)";
+    }
+
+    /** Returns the revision to compact to, keeping the requested number of older revisions. */
+    private long compactRevision(long latestRevision) {
+        return Math.max(
+                1, latestRevision - Objects.requireNonNullElse(run.request().keepRevisions(), 0L));
+    }
+
+    // ---- compact ----
+
+    /** Compacts the history and returns the compact revision. */
+    private long compact() throws OperationAbortedException, InterruptedException {
+        run.enterPhase(Phase.COMPACT, "compacting the history");
+        try {
+            long revision = compactRevision(etcd.call(CALL_TIMEOUT, EtcdConnection::revision));
+            run.commit();
+            run.callWithHeartbeat("compact", () -> compact(revision));
+            return revision;
+        } catch (EtcdException e) {
+            throw retryableFailure(
+                    Notice.of("The alarm was not cleared. No member was defragmented.")
+                            .withDetail("The compaction may not have completed: " + e.getMessage()),
+                    List.of());
+        }
+    }
+
+    /** Blocks until the local member has removed the compacted revisions from its database file. */
+    private void compact(long revision) throws EtcdException {
+        try {
+            localEtcd.connection().compact(revision, COMPACT_TIMEOUT);
+        } catch (EtcdException e) {
+            // A concurrent compaction by another client has the same effect.
+            if (e.kind() != EtcdException.Kind.COMPACTED) {
+                throw e;
+            }
+        }
+    }
+
+    // ---- defragment ----
+
+    /** Defragments the voters one at a time, and returns the number of defragmented members. */
+    private int defragmentAll() throws OperationAbortedException, InterruptedException {
+        enterPhaseAfterCompaction(Phase.DEFRAGMENT, "checking which members to defragment");
+        Set<MemberId> visited = new HashSet<>();
+        int defragmentedCount = 0;
+        while (true) {
+            // Recompute the order for each member, because the leader may change.
+            Optional<MemberObservation> next = votersLeaderLast(recheckGates(defragmentedCount)).stream()
+                    .filter(observation ->
+                            !visited.contains(observation.member().id()))
+                    .findFirst();
+            if (next.isEmpty()) {
+                return defragmentedCount;
+            }
+            if (defragment(next.get(), defragmentedCount)) {
+                defragmentedCount++;
+            }
+            visited.add(next.get().member().id());
+        }
+    }
+
+    /** Defragments one member, and returns false if it was skipped. */
+    private boolean defragment(MemberObservation observation, int defragmentedCount)
+            throws OperationAbortedException, InterruptedException {
+        String label = observation.member().label();
+        EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
+        MemberStatus status = observation.status().orElseThrow();
+        long sizeBefore = status.dbSize();
+        Optional<String> error;
+        long sizeAfter;
+        try {
+            awaitCompacted(member);
+            // Another member may serve its metrics only locally, which must not prevent the repair of an outage.
+            boolean sendingSnapshot =
+                    storage.sendingSnapshot().apply(member.endpoint()).orElse(false);
+            // Waiting can take minutes, during which another member may have failed.
+            ClusterView cluster = recheckGates(defragmentedCount);
+            MemberObservation compactedMember = cluster.observation(
+                            observation.member().id())
+                    .orElseThrow(() -> retryableFailure(
+                            notClearedNotice(label + " was removed from the cluster.", defragmentedCount), List.of()));
+            GateView diskSpace = checkDiskSpace(compactedMember, cluster);
+            if (shouldSkip(compactedMember, diskSpace)) {
+                return false;
+            }
+            if (sendingSnapshot) {
+                throw retryableFailure(
+                        notClearedNotice(label + " is sending a snapshot.", defragmentedCount), List.of());
+            }
+            error = DefragmentOperation.defragment(member, label, status, run);
+            awaitAllHealthy(label, error);
+            sizeAfter = member.status(CALL_TIMEOUT).dbSize();
+        } catch (EtcdException e) {
+            throw retryableFailure(
+                    notClearedNotice("Cannot read the size of the database file of " + label + ": " + e.getMessage()),
+                    List.of());
+        }
+        if (error.isPresent() && sizeAfter >= sizeBefore) {
+            throw retryableFailure(
+                    notClearedNotice("Cannot defragment " + label + ": " + error.get(), defragmentedCount), List.of());
+        }
+        run.reportProgress(label + " is healthy again (" + FileSize.format(sizeBefore) + " before, "
+                + FileSize.format(sizeAfter) + " after)");
+        requireHeadroom(label, sizeBefore, sizeAfter, defragmentedCount + 1);
+        return true;
+    }
+
+    /**
+     * Returns whether to skip a member, and reports why. Members that are already defragmented are skipped, so that
+     * concurrent operations on two nodes choose the same member next. Members that may lack disk space are skipped too.
+     * The operator can then repeat the command on that member's host, whose agent measures the disk directly.
+     */
+    private boolean shouldSkip(MemberObservation member, GateView diskSpace) {
+        MemberStatus status = member.status().orElseThrow();
+        boolean hasFreePages = hasHeadroom(status.dbSizeInUse(), status.dbSize());
+        boolean fitsQuota = quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
+        boolean unnecessary =
+                diskSpace.passed() ? fitsQuota && !hasFreePages : fitsQuota || (quota.isEmpty() && !hasFreePages);
+        if (unnecessary) {
+            run.reportProgress("skipped: " + member.member().label() + " does not need defragmentation");
+        } else if (!diskSpace.passed()) {
+            run.reportProgress("skipped: " + diskSpace.evidence());
+            diskSpaceFailures.add(diskSpace);
+        }
+        return unnecessary || !diskSpace.passed();
+    }
+
+    private static boolean hasHeadroom(long size, long limit) {
+        return size <= limit - limit / HEADROOM_DIVISOR;
+    }
+
+    /**
+     * Adds the steps to raise the quota manually. Agents cannot restart members during the alarm, because the restart
+     * lock needs a new lease.
+     */
+    private Notice withQuotaSteps(Notice notice, long dbSize) {
+        long suggestedQuota = 2 * Math.max(dbSize, quota.orElse(0));
+        return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggestedQuota
+                        + " (quota-backend-bytes) in etcd's settings on every host.")
+                .withNext("Before each restart, check that all members are healthy", "etcd-agentctl members")
+                .withNext(
+                        "After raising the quota, run on one host at a time",
+                        localEtcd.unit().manualCommands().restart())
+                .withNext(RETRY);
+    }
+
+    /**
+     * Waits until the member has finished compacting in the background, because defragmenting earlier would leave its
+     * file too large. etcd may overstate {@code dbSizeInUse} until the next write, so this method waits for the value
+     * to stop changing rather than to reach a target.
+     */
+    private void awaitCompacted(EtcdConnection member) throws EtcdException, InterruptedException {
+        AtomicLong previousInUse = new AtomicLong(-1);
+        run.poller(COMPACTION_POLL_INTERVAL).await(run.time().after(COMPACT_TIMEOUT), () -> {
+            long inUse = member.status(CALL_TIMEOUT).dbSizeInUse();
+            return previousInUse.getAndSet(inUse) == inUse;
+        });
+    }
+
+    private void awaitAllHealthy(String label, Optional<String> error)
+            throws OperationAbortedException, InterruptedException {
+        List<GateView> failedGates = run.poller(POLL_INTERVAL)
+                .poll(
+                        run.time().after(verifyTimeout),
+                        this::failedHealthGates,
+                        List::isEmpty,
+                        run.events()::reportWaiting);
+        if (!failedGates.isEmpty()) {
+            String cause = "The cluster is not healthy " + verifyTimeout.toSeconds()
+                    + " s after the defragmentation of " + label + ".";
+            throw retryableFailure(DefragmentOperation.withRequestError(notClearedNotice(cause), error), failedGates);
+        }
+    }
+
+    private List<GateView> failedHealthGates() {
+        return failedGates(observer.observeCluster()).stream()
+                .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
+                .toList();
+    }
+
+    /** Fails if too little space was freed, so that the remaining members are not made unavailable needlessly. */
+    private void requireHeadroom(String label, long sizeBefore, long sizeAfter, int defragmentedCount)
+            throws OperationAbortedException {
+        long limit = quota.orElse(sizeBefore);
+        if (!hasHeadroom(sizeAfter, limit)) {
+            Notice notice = notClearedNotice(
+                            label + " still uses " + FileSize.format(sizeAfter) + " of " + FileSize.format(limit)
+                                    + " after defragmentation.",
+                            defragmentedCount)
+                    .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
+                    .withDetail("Do not delete the agents' own keys.")
+                    .withNext("To see what uses the space", "etcd-agentctl prefixes")
+                    .withNext("To delete keys", localEtcd.etcdctl(Optional.empty()) + " del --prefix PREFIX");
+            throw OperationAbortedException.incomplete(withQuotaSteps(notice, sizeAfter), List.of());
+        }
+    }
+
+    // ---- disarm ----
+
+    private OperationResult disarm(ClusterView cluster, long sizeBefore, long compactRevision)
+            throws OperationAbortedException {
+        enterPhaseAfterCompaction(Phase.CLEANUP, "disarming the alarms and testing a write on every member");
+        try {
+            disarmAll(cluster.alarms());
+            for (MemberObservation observation : votersLeaderLast(cluster)) {
+                // A member whose file is still too large rejects the write and raises the alarm again.
+                EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
+                member.commit(Transaction.begin().put(probeKey, ""), CALL_TIMEOUT);
+                member.commit(Transaction.begin().delete(probeKey), CALL_TIMEOUT);
+            }
+        } catch (EtcdException e) {
+            throw OperationAbortedException.incomplete(
+                    Notice.of("The alarm was disarmed, but not all members accept writes.")
+                            .withDetail(e.getMessage())
+                            .withNext("To check the alarms", "etcd-agentctl alarms"),
+                    List.of());
+        }
+        long sizeAfter = totalSize(cluster);
+        Notice notice = Notice.of("The alarm was cleared. All members accept writes again.")
+                .withDetail("The database files shrank from " + FileSize.format(sizeBefore) + " to "
+                        + FileSize.format(sizeAfter) + " in total.")
+                .withDetail("The history was compacted up to revision " + compactRevision + ".")
+                .withDetail(
+                        "To prevent a recurrence, check --auto-compaction-retention. If the files are still close to the quota, delete keys or raise the quota.");
+        return run.finish(
+                "all test writes succeeded",
+                () -> {},
+                OperationResult.of(OperationState.SUCCEEDED, notice)
+                        .withSpace(new DbSizeChange(sizeBefore, sizeAfter)));
+    }
+
+    /** Disarms the NOSPACE alarms, including any that are missing because the given list was truncated. */
+    private void disarmAll(List<Alarm> listedAlarms) throws EtcdException {
+        // Bound the loop, because a client may keep raising alarms. In that case, the test writes fail.
+        Deadline deadline = run.time().after(verifyTimeout);
+        List<Alarm> alarms = listedAlarms;
+        while (true) {
+            for (Alarm alarm : alarms) {
+                etcd.call(CALL_TIMEOUT, (member, timeout) -> {
+                    member.disarm(alarm, timeout);
+                    return alarm;
+                });
+                run.events().recordHeartbeat();
+            }
+            if (!Alarm.mayBeIncomplete(alarms) || deadline.isExpired()) {
+                return;
+            }
+            alarms = etcd.call(CALL_TIMEOUT, EtcdConnection::alarms).stream()
+                    .filter(ClearAlarmGates::isNoSpace)
+                    .toList();
+        }
+    }
+}

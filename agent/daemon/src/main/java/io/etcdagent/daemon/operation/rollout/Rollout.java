@@ -1,0 +1,437 @@
+package io.etcdagent.daemon.operation.rollout;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Problem.ConflictView;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
+import java.time.Instant;
+import java.time.ZonedDateTime;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A rollout as stored in etcd: the public view and the state that only the agents need. All state transitions are pure
+ * functions that return a copy, which {@link RolloutStore#write} then writes with a compare-and-swap.
+ *
+ * @param clusterId the hexadecimal ID of the cluster in which the rollout was started. A snapshot can carry a rollout
+ *     into another cluster, whose agents ignore it
+ * @param view the public view. Its revision is set on every read and is meaningless in the stored value
+ * @param excludedIds the IDs of the members that are not part of the rollout
+ * @param invocationId etcd's invocation ID when the latest step started, used to detect a restart; null before the
+ *     first step
+ * @param idempotencyKey identifies retries of the request on any node; null if the request had no key
+ * @param window the {@link MaintenanceWindow}, or null if members may be stopped at any time
+ * @param authorization proves that an operator started or resumed the rollout; null if it has no hook
+ */
+@Json
+public record Rollout(
+        String clusterId,
+        RolloutView view,
+        List<String> excludedIds,
+        @Nullable String invocationId,
+        @Nullable IdempotencyKey idempotencyKey,
+        @Nullable String window,
+        @Nullable Authorization authorization) {
+
+    /**
+     * An operator's permission to run the hook once on each member. See {@link RolloutAuthorizer}.
+     *
+     * @param serial increases whenever a rollout in the cluster is started or resumed
+     * @param mac the hexadecimal HMAC of the serial number and the rollout's parameters
+     */
+    @Json
+    public record Authorization(long serial, String mac) {}
+
+    /** The request digest of the rollouts that {@link DefragmentScheduler} starts. No API request has this digest. */
+    static final String SCHEDULED_DIGEST = "scheduled";
+
+    static final NextStep SHOW_ROLLOUT = new NextStep("To see the rollout", "etcd-agentctl rollout");
+
+    String id() {
+        return view.id();
+    }
+
+    boolean hasHook() {
+        return view.hook() != null;
+    }
+
+    /** Returns the version that an upgrade installs, or empty for any other kind. */
+    Optional<EtcdVersion> targetVersion() {
+        return Optional.ofNullable(view.upgrade())
+                .map(UpgradeView::targetVersion)
+                .flatMap(EtcdVersion::parse);
+    }
+
+    Optional<UpgradeBackup> backup() {
+        return Optional.ofNullable(view.upgrade()).map(UpgradeView::backup);
+    }
+
+    boolean isRunning() {
+        return view.state() == RolloutState.RUNNING;
+    }
+
+    /** Returns when the maintenance window next opens, or empty if it is open or there is none. */
+    Optional<ZonedDateTime> nextOpening(Instant now) {
+        return Optional.ofNullable(window)
+                .flatMap(text -> MaintenanceWindow.parse(text).nextOpening(now));
+    }
+
+    /** Returns whether the agents started this rollout on a schedule, rather than at an operator's request. */
+    boolean isScheduled() {
+        return idempotencyKey != null && idempotencyKey.requestDigest().equals(SCHEDULED_DIGEST);
+    }
+
+    /** Returns whether the rollout is running or paused, which prevents starting another one. */
+    boolean isActive() {
+        return isRunning() || view.state() == RolloutState.PAUSED;
+    }
+
+    boolean belongsTo(ClusterId cluster) {
+        return clusterId.equals(cluster.hex());
+    }
+
+    /** Returns the kind and the ID, such as "Rolling restart r-1". */
+    String title() {
+        return view.kind().displayName() + " " + id();
+    }
+
+    /** Returns the requester for the audit log. The name is labeled "unverified" because it was read from etcd. */
+    String unverifiedRequester() {
+        return "rollout " + id() + " (unverified requester: " + view.requestedBy() + ")";
+    }
+
+    /** Explains why the agents ignore a rollout that was started in another cluster. */
+    Notice describeClusterMismatch(ClusterId localCluster) {
+        return Notice.of(title() + " is ignored: it was started in cluster " + clusterId + ", not " + localCluster.hex()
+                        + ".")
+                .withDetail("The rollout was restored from a snapshot of that cluster. A new rollout can be started.");
+    }
+
+    /** Returns the member with this ID, or empty if it is not part of the rollout. */
+    Optional<RolloutMemberView> member(MemberId id) {
+        return view.members().stream()
+                .filter(member -> member.id().equals(id.hex()))
+                .findFirst();
+    }
+
+    static String label(RolloutMemberView member) {
+        return member.name() + " (" + member.id() + ")";
+    }
+
+    boolean isFailureBudgetExceeded() {
+        return view.membersInState(RolloutMemberState.FAILED).size() > view.failureBudget();
+    }
+
+    /** Returns the view for a dry run, which includes all gates. */
+    RolloutView asPlan(Notice notice, List<GateView> gates) {
+        return view.toBuilder()
+                .state(RolloutState.PLANNED)
+                .notice(notice)
+                .gates(gates)
+                .build();
+    }
+
+    /**
+     * Returns the public view, with the members in their planned order and the next steps restricted to those in
+     * {@link RolloutNextSteps}.
+     */
+    RolloutView view(Optional<MemberId> leader) {
+        return RolloutNextSteps.sanitize(
+                view.toBuilder().members(sortMembers(view.members(), leader)).build());
+    }
+
+    /**
+     * Returns the member that is in progress, or else the first pending one. Returns empty if the failure budget is
+     * exceeded.
+     *
+     * <p>Each agent computes this independently. If two agents disagree, for example during a leader change, the first
+     * to write its step wins. Mutual exclusion is provided by the restart lock and the disruption record, not by this
+     * order.
+     */
+    Optional<RolloutMemberView> nextMember(Optional<MemberId> leader) {
+        return isFailureBudgetExceeded()
+                ? Optional.empty()
+                : Stream.concat(
+                                view.membersInState(RolloutMemberState.RUNNING).stream(),
+                                sortMembers(view.membersInState(RolloutMemberState.PENDING), leader).stream())
+                        .findFirst();
+    }
+
+    /**
+     * Sorts the members in this order: started members by start time, then followers by ID, then the current leader.
+     */
+    static List<RolloutMemberView> sortMembers(List<RolloutMemberView> members, Optional<MemberId> leader) {
+        String leaderId = leader.map(MemberId::hex).orElse(null);
+        return members.stream()
+                .sorted(Comparator.comparing(
+                                RolloutMemberView::startedAt, Comparator.nullsLast(Comparator.<String>naturalOrder()))
+                        .thenComparing(member -> member.id().equals(leaderId))
+                        .thenComparing(member -> MemberId.parse(member.id())))
+                .toList();
+    }
+
+    /**
+     * Ends the rollout if all members have finished, or pauses it if the failure budget is exceeded. Otherwise returns
+     * it unchanged.
+     */
+    Rollout conclude(String now) {
+        List<RolloutMemberView> failedMembers = view.membersInState(RolloutMemberState.FAILED);
+        boolean allFinished = view.membersInState(RolloutMemberState.PENDING).isEmpty()
+                && view.membersInState(RolloutMemberState.RUNNING).isEmpty();
+        if (isActive() && allFinished && failedMembers.isEmpty()) {
+            return end(RolloutState.SUCCEEDED, Notice.of(successSummary()), now);
+        }
+        if (!isRunning() || !(allFinished || isFailureBudgetExceeded())) {
+            return this;
+        }
+        String labels = failedMembers.stream().map(Rollout::label).collect(Collectors.joining(", "));
+        return isFailureBudgetExceeded()
+                ? pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failedMembers), now)
+                : end(
+                        RolloutState.FAILED,
+                        withMemberDetails(Notice.of(title() + " failed on " + labels + "."), failedMembers),
+                        now);
+    }
+
+    String successSummary() {
+        int total = view.members().size();
+        int succeededCount = view.membersInState(RolloutMemberState.SUCCEEDED).size();
+        if (succeededCount == 0) {
+            return title() + " succeeded: all members were skipped.";
+        }
+
+        return title() + " succeeded: " + succeededCount + " of " + total + " members "
+                + view.kind().pastParticiple() + " and verified"
+                + (succeededCount == total ? "." : ", " + (total - succeededCount) + " skipped.");
+    }
+
+    /** Appends the notices and failed gates of the members. Each next step is labeled with its member's name. */
+    static Notice withMemberDetails(Notice notice, List<RolloutMemberView> members) {
+        Notice result = notice;
+        for (RolloutMemberView member : members) {
+            Notice status = Objects.requireNonNullElse(member.notice(), Notice.of(member.message()));
+            result = result.withDetail(members.size() == 1 ? status.summary() : member.name() + ": " + status.summary())
+                    .withDetails(status.details());
+            Set<NextStep> steps = new LinkedHashSet<>(status.next());
+            for (GateView gate : GateView.rootCauses(Gate.failed(member.gates()))) {
+                result = result.withDetail(gate.name() + ": " + gate.evidence());
+                steps.addAll(gate.next());
+            }
+            for (NextStep step : steps) {
+                result = result.withNext(step.target() == null ? step.on(member.name()) : step);
+            }
+        }
+        return result;
+    }
+
+    /**
+     * Reconciles the rollout with the member list. Removed members are skipped and new members are excluded. Each such
+     * change is recorded in the rollout's notes.
+     *
+     * @param memberList the member list, from a linearizable read made after this rollout was read. An older list could
+     *     lack a member that has just joined
+     */
+    Rollout reconcile(MemberList memberList, String now) {
+        List<String> notes = new ArrayList<>(view.notes());
+        List<RolloutMemberView> members = new ArrayList<>();
+        for (RolloutMemberView member : view.members()) {
+            if (member.state().isDone()
+                    || memberList.find(MemberId.parse(member.id())).isPresent()) {
+                members.add(member);
+            } else {
+                members.add(withState(member, RolloutMemberState.SKIPPED, Notice.of("Removed from the cluster."), now));
+                notes.add(label(member) + " was removed from the cluster and is skipped (detected at " + now + ").");
+            }
+        }
+        List<String> excluded = new ArrayList<>(excludedIds);
+        for (Member member : memberList.members()) {
+            if (member(member.id()).isEmpty() && !excluded.contains(member.id().hex())) {
+                excluded.add(member.id().hex());
+                notes.add(member.label() + " joined the cluster during the rollout and is not included (detected at "
+                        + now + ").");
+            }
+        }
+        RolloutView reconciled = view.toBuilder().notes(notes).members(members).build();
+        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window, authorization);
+    }
+
+    /**
+     * Throws if the rollout was paused again after the caller read it, because resuming would then also retry members
+     * that failed later.
+     */
+    void requireSamePause(String since) throws RequestRefusedException {
+        RolloutPause pause = view.pause();
+        if (pause != null && !pause.since().equals(since)) {
+            Notice notice = Notice.of(title() + " was paused again at " + pause.since() + ".");
+            throw conflict(withReason(notice, pause.reason()));
+        }
+    }
+
+    /** Returns a conflict exception that refers to this rollout. */
+    RequestRefusedException conflict(Notice notice) {
+        return new RequestRefusedException(
+                RequestRefusedException.Reason.CONFLICT, notice.withNext(SHOW_ROLLOUT), ConflictView.of(view));
+    }
+
+    /**
+     * Changes the state at an operator's request. Returns the rollout unchanged if it is already in that state.
+     *
+     * <p>After a pause or an abort no further step starts, but a member that is down is still started and verified.
+     * Resuming retries the failed members, and makes an upgrade create a new backup.
+     */
+    Rollout transitionTo(RolloutState target, String requestedBy, String reason, String now)
+            throws RequestRefusedException {
+        if (view.state() == target) {
+            return this;
+        }
+        if (!isActive()) {
+            String outcome = view.state() == RolloutState.ABORTED
+                    ? "been aborted"
+                    : view.state().wireName();
+            throw conflict(Notice.of(title() + " has already " + outcome + "."));
+        }
+        return switch (target) {
+            case PAUSED ->
+                pause(
+                        new RolloutPause(requestedBy, reason, now),
+                        withReason(Notice.of(title() + " was paused by " + requestedBy + "."), reason));
+            case RUNNING ->
+                resume(withReason(Notice.of(title() + " was resumed by " + requestedBy + "."), reason), now);
+            case ABORTED ->
+                end(
+                        RolloutState.ABORTED,
+                        withReason(Notice.of(title() + " was aborted by " + requestedBy + "."), reason),
+                        now);
+            case PLANNED, SUCCEEDED, FAILED -> throw new IllegalArgumentException("Invalid target state: " + target);
+        };
+    }
+
+    private static Notice withReason(Notice notice, String reason) {
+        return reason.isEmpty() ? notice : notice.withDetail("Reason: " + reason + (reason.endsWith(".") ? "" : "."));
+    }
+
+    private Rollout resume(Notice notice, String now) {
+        List<RolloutMemberView> members = view.members().stream()
+                .map(member -> member.state() == RolloutMemberState.FAILED
+                        ? withState(member, RolloutMemberState.PENDING, Notice.of("Will be retried."), now)
+                        : member)
+                .toList();
+        return withView(view.toBuilder()
+                        .state(RolloutState.RUNNING)
+                        .notice(notice)
+                        .pause(null)
+                        .members(members))
+                .withBackup(null);
+    }
+
+    Rollout pauseAutomatically(Notice cause, String now) {
+        Notice notice =
+                new Notice(title() + " was paused automatically: " + cause.summary(), cause.details(), cause.next());
+        return pause(new RolloutPause(null, cause.text(), now), notice);
+    }
+
+    private Rollout pause(RolloutPause pause, Notice notice) {
+        return withView(
+                view.toBuilder().state(RolloutState.PAUSED).notice(notice).pause(pause));
+    }
+
+    Rollout end(RolloutState state, Notice notice, String now) {
+        return withView(
+                view.toBuilder().state(state).notice(notice).endedAt(now).pause(null));
+    }
+
+    Rollout withMember(RolloutMemberView updated) {
+        List<RolloutMemberView> members = view.members().stream()
+                .map(member -> member.id().equals(updated.id()) ? updated : member)
+                .toList();
+        return withView(view.toBuilder().members(members));
+    }
+
+    /** Sets the backup of an upgrade. Returns any other rollout unchanged. */
+    Rollout withBackup(@Nullable UpgradeBackup backup) {
+        UpgradeView upgrade = view.upgrade();
+        return upgrade == null ? this : withView(view.toBuilder().upgrade(upgrade.withBackup(backup)));
+    }
+
+    Rollout withInvocationId(String newInvocationId) {
+        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, window, authorization);
+    }
+
+    Rollout withAuthorization(Authorization newAuthorization) {
+        return new Rollout(clusterId, view, excludedIds, invocationId, idempotencyKey, window, newAuthorization);
+    }
+
+    Rollout withRevision(long revision) {
+        return withView(view.toBuilder().revision(revision));
+    }
+
+    private Rollout withView(RolloutView.Builder builder) {
+        return new Rollout(
+                clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window, authorization);
+    }
+
+    /** Returns a copy of the member in a new state. */
+    static RolloutMemberView withState(RolloutMemberView member, RolloutMemberState state, Notice notice, String now) {
+        Phase phase = Objects.requireNonNullElse(member.phase(), Phase.QUEUE);
+        return withState(member, state, new Progress(phase, notice, List.of(), member.dbSize()), now);
+    }
+
+    /** Returns a copy of the member in a new state, with the progress of its operation. */
+    static RolloutMemberView withState(
+            RolloutMemberView member, RolloutMemberState state, OperationView operation, String now) {
+        Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
+        return withState(
+                member, state, new Progress(operation.phase(), notice, operation.gates(), operation.dbSize()), now);
+    }
+
+    /** Invariant: a pending or skipped member retains no state from a previous step. */
+    private static RolloutMemberView withState(
+            RolloutMemberView member, RolloutMemberState state, Progress progress, String now) {
+        boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
+        boolean finished = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;
+        return new RolloutMemberView(
+                member.id(),
+                member.name(),
+                state,
+                started ? progress.phase() : null,
+                progress.notice().text(),
+                started ? Objects.requireNonNullElse(member.startedAt(), now) : null,
+                finished ? now : null,
+                progress.gates(),
+                started ? progress.dbSize() : null,
+                progress.notice());
+    }
+
+    private record Progress(
+            Phase phase,
+            Notice notice,
+            List<GateView> gates,
+            @Nullable DbSizeChange dbSize) {}
+}

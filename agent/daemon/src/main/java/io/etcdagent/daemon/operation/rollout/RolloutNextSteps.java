@@ -1,0 +1,87 @@
+package io.etcdagent.daemon.operation.rollout;
+
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import java.util.List;
+import java.util.Objects;
+
+/**
+ * The next steps that a stored rollout may suggest. Any client of etcd may have written the rollout, and operators run
+ * the suggested commands. A stored step can therefore only select a step from this allowlist and name its target hosts.
+ * Any other step is replaced with {@code etcd-agentctl diagnose}, so that the advice comes from the agent on the target
+ * host.
+ */
+final class RolloutNextSteps {
+    static final NextStep ABORT = new NextStep("To abort the rollout", "etcd-agentctl rollout abort");
+    static final NextStep START_AGENT = new NextStep("To start the agent", "systemctl start etcd-agent");
+    static final NextStep AGENT_LOG = new NextStep("To read the agent's log", "journalctl -u etcd-agent");
+    static final NextStep LIST_OPERATIONS = new NextStep("To list the operations", "etcd-agentctl operations");
+    static final NextStep HOOK_OUTPUT = new NextStep("To see the hook's output", "journalctl -u 'etcd-agent-hook@*'");
+
+    private static final List<NextStep> ALLOWED = List.of(ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT);
+
+    private RolloutNextSteps() {}
+
+    /** Returns a copy of a stored rollout that suggests only the allowed steps. */
+    static RolloutView sanitize(RolloutView stored) {
+        RolloutView.Builder view = stored.toBuilder()
+                .gates(sanitizeGates(stored.gates()))
+                .members(stored.members().stream()
+                        .map(RolloutNextSteps::sanitize)
+                        .toList());
+        Notice notice = stored.notice();
+        return (notice == null ? view : view.notice(sanitize(notice))).build();
+    }
+
+    private static RolloutMemberView sanitize(RolloutMemberView member) {
+        Notice stored = member.notice();
+        Notice notice = stored == null ? null : sanitize(stored);
+        return new RolloutMemberView(
+                member.id(),
+                member.name(),
+                member.state(),
+                member.phase(),
+                notice == null ? member.message() : notice.text(),
+                member.startedAt(),
+                member.endedAt(),
+                sanitizeGates(member.gates()),
+                member.dbSize(),
+                notice);
+    }
+
+    private static Notice sanitize(Notice notice) {
+        return new Notice(notice.summary(), notice.details(), sanitizeSteps(notice.next()));
+    }
+
+    private static List<GateView> sanitizeGates(List<GateView> gates) {
+        return gates.stream()
+                .map(gate -> new GateView(
+                        gate.name(),
+                        gate.hard(),
+                        gate.passed(),
+                        gate.evidence(),
+                        gate.remedy(),
+                        sanitizeSteps(gate.next()),
+                        gate.overridden(),
+                        /* retryWith= */ null,
+                        gate.causedBy(),
+                        null))
+                .toList();
+    }
+
+    private static List<NextStep> sanitizeSteps(List<NextStep> steps) {
+        return steps.stream().map(RolloutNextSteps::sanitize).distinct().toList();
+    }
+
+    private static NextStep sanitize(NextStep stored) {
+        NextStep diagnose = NextStep.diagnose();
+        return ALLOWED.stream()
+                .filter(step -> Objects.equals(step.command(), stored.command()))
+                .map(step -> new NextStep(step.purpose(), step.command(), stored.target(), stored.condition()))
+                .findFirst()
+                .orElseGet(() -> new NextStep(diagnose.purpose(), diagnose.command(), stored.target(), null));
+    }
+}

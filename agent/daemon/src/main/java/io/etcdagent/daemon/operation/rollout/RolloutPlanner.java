@@ -1,0 +1,473 @@
+package io.etcdagent.daemon.operation.rollout;
+
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Poller;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
+import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Problem.ConflictView;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
+import java.time.DateTimeException;
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+
+/** Plans and starts rollouts: selects the members and checks that the whole cluster is ready. */
+public final class RolloutPlanner {
+
+    /**
+     * How long to wait for missing agents, because a newly installed agent takes a moment to register. Well below the
+     * 10-second timeout of etcd-agentctl.
+     */
+    private static final Duration AGENT_REGISTRATION_TIMEOUT = Duration.ofSeconds(6);
+
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
+    private static final NextStep CHECK_HEALTH = new NextStep("To check the cluster", "etcd-agentctl health");
+
+    private final RolloutStore store;
+    private final AgentRegistry registry;
+    private final ClusterObserver observer;
+    private final Function<OperationRequest, List<GateView>> stopGates;
+    private final Hooks hooks;
+    private final RolloutAuthorizer authorizer;
+    private final HostChecks hostChecks;
+    private final Time time;
+
+    RolloutPlanner(
+            RolloutStore store,
+            AgentRegistry registry,
+            ClusterObserver observer,
+            Function<OperationRequest, List<GateView>> stopGates,
+            Hooks hooks,
+            RolloutAuthorizer authorizer,
+            HostChecks hostChecks,
+            Time time) {
+        this.store = store;
+        this.registry = registry;
+        this.observer = observer;
+        this.stopGates = stopGates;
+        this.hooks = hooks;
+        this.authorizer = authorizer;
+        this.hostChecks = hostChecks;
+        this.time = time;
+    }
+
+    /** Returns the gates that a rollout checks in addition to the stop gates. */
+    public static Set<GateId> gateIds() {
+        return Set.of(
+                GateId.ALL_MEMBERS_HEALTHY,
+                GateId.ALL_AGENTS_RUNNING,
+                GateId.HOOK_RUNNABLE,
+                GateId.CLUSTER_KEY,
+                GateId.UPGRADE_PATH,
+                GateId.ALL_HOSTS_CHECKED,
+                GateId.SETTINGS_SUPPORTED,
+                GateId.NO_V2_DATA,
+                GateId.STORED_MEMBERS);
+    }
+
+    /**
+     * Starts the rollout if no other one is active and all gates pass. A retried request returns the rollout that the
+     * first attempt started.
+     */
+    Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
+            throws RequestRefusedException {
+        try {
+            // Read first, so that the transaction fails if another rollout is started during the following reads.
+            long pointerRevision = store.pointerRevision();
+            Optional<Rollout> duplicate = findDuplicate(key);
+            if (duplicate.isPresent()) {
+                return duplicate.get();
+            }
+            Optional<Rollout> active = findActive(node);
+            if (active.isPresent()) {
+                throw new RequestRefusedException(
+                        Reason.CONFLICT,
+                        describeConflict(active.get()),
+                        ConflictView.of(active.get().view()));
+            }
+            ClusterView cluster = observer.observeCluster();
+            Rollout rollout = plan(node, request, requestedBy, key, cluster);
+            List<GateView> failedGates = Gate.failed(checkGates(rollout, cluster));
+            if (!failedGates.isEmpty()) {
+                throw new RequestRefusedException(
+                        Notice.of(rollout.view().kind().displayName() + " refused. Nothing was started."), failedGates);
+            }
+            Optional<Rollout> created = store.create(authorizer.authorizeStart(rollout), pointerRevision);
+            if (created.isPresent()) {
+                return created.get();
+            }
+            // Another rollout was started first, either by a retry of this request or by another caller.
+            return findDuplicate(key)
+                    .orElseThrow(() -> new RequestRefusedException(
+                            Reason.CONFLICT,
+                            Notice.of("Another rollout was started concurrently.")
+                                    .withNext(Rollout.SHOW_ROLLOUT)));
+        } catch (CoordinationException e) {
+            throw new RequestRefusedException(Reason.NOT_READY, e);
+        }
+    }
+
+    /** Returns the rollout that would be started now, with the results of all gates. Does not store it. */
+    RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
+        ClusterView cluster = observer.observeCluster();
+        Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
+        List<GateView> gates = checkGates(plan, cluster);
+        gates.add(checkNoOtherRollout(node));
+        String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
+        return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
+    }
+
+    /** Builds the requested rollout without any remote calls. */
+    private Rollout plan(
+            LocalNode node,
+            RolloutRequest request,
+            String requestedBy,
+            Optional<IdempotencyKey> key,
+            ClusterView cluster)
+            throws RequestRefusedException {
+        Optional<MaintenanceWindow> window = parseWindow(request);
+        List<RolloutMemberView> members = planMembers(request, cluster, time.timestamp());
+        RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
+        String id = Operations.newId(time);
+        List<String> notes = new ArrayList<>();
+        UpgradeView upgrade = null;
+        EtcdVersion target = targetVersion(request).orElse(null);
+        if (target != null) {
+            EtcdVersion oldest = UpgradePath.oldestVersion(cluster, target);
+            upgrade = new UpgradeView(target.toString(), oldest.toString(), null);
+            notes.addAll(UpgradePath.notes(oldest, target));
+        }
+        window.ifPresent(
+                parsed -> notes.add("Members are stopped only in the maintenance window " + parsed.text() + "."));
+        RolloutView view = RolloutView.builder(
+                        id,
+                        kind,
+                        node.qualifyRequester(requestedBy),
+                        time.now().truncatedTo(ChronoUnit.SECONDS).toString())
+                .notice(Notice.of(kind.displayName() + " " + id + " is running."))
+                .reason(Objects.requireNonNullElse(request.reason(), "").strip())
+                .hook(request.hook())
+                .ifRequired(request.ifRequired())
+                .settleMillis(
+                        OperationRequest.settleTime(request.settleSeconds()).toMillis())
+                .failureBudget(request.failureBudget())
+                .upgrade(upgrade)
+                .window(request.window())
+                .overrides(request.overrides())
+                .notes(notes)
+                .members(members)
+                .build();
+        List<String> memberIds = members.stream().map(RolloutMemberView::id).toList();
+        List<String> excludedIds = allMembers(cluster).stream()
+                .map(member -> member.id().hex())
+                .filter(memberId -> !memberIds.contains(memberId))
+                .toList();
+        return new Rollout(
+                node.cluster().hex(),
+                view,
+                excludedIds,
+                null,
+                key.orElse(null),
+                window.map(MaintenanceWindow::text).orElse(null),
+                null);
+    }
+
+    private static Optional<MaintenanceWindow> parseWindow(RolloutRequest request) throws RequestRefusedException {
+        try {
+            return Optional.ofNullable(request.window()).map(MaintenanceWindow::parse);
+        } catch (DateTimeException e) {
+            throw invalid(String.valueOf(e.getMessage()));
+        }
+    }
+
+    private static Optional<EtcdVersion> targetVersion(RolloutRequest request) {
+        return Optional.ofNullable(request.targetVersion()).flatMap(EtcdVersion::parse);
+    }
+
+    /** Returns the rollout that was started with the same idempotency key. */
+    private Optional<Rollout> findDuplicate(Optional<IdempotencyKey> key)
+            throws CoordinationException, RequestRefusedException {
+        if (key.isEmpty()) {
+            return Optional.empty();
+        }
+        for (Rollout rollout : store.history()) {
+            IdempotencyKey previousKey = rollout.idempotencyKey();
+            if (previousKey != null && key.get().isRetryOf(previousKey, "rollout", ConflictView.of(rollout.view()))) {
+                return Optional.of(rollout);
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** Returns the running or paused rollout, ignoring one that was restored from another cluster. */
+    private Optional<Rollout> findActive(LocalNode node) throws CoordinationException {
+        return store.current().filter(rollout -> rollout.isActive() && rollout.belongsTo(node.cluster()));
+    }
+
+    private static Notice describeConflict(Rollout active) {
+        Notice notice = Notice.of(active.title() + ", requested by "
+                + active.view().requestedBy() + ", is " + active.view().state().wireName() + ".");
+        return active.isRunning()
+                ? notice.withNext("To watch it", "etcd-agentctl rollout watch")
+                : notice.withNext("To resume it", "etcd-agentctl rollout resume")
+                        .withNext("To abort it", "etcd-agentctl rollout abort");
+    }
+
+    /**
+     * Returns the selected members in their planned order: followers by ID, then the leader. For a dry run, each
+     * member's message explains its position. Makes no remote calls.
+     */
+    static List<RolloutMemberView> planMembers(RolloutRequest request, ClusterView cluster, String now)
+            throws RequestRefusedException {
+        List<String> names = request.members();
+        List<Member> selected = names == null
+                ? cluster.members().map(MemberList::voters).orElse(List.of())
+                : resolveMembers(names, allMembers(cluster));
+        Optional<MemberId> leader = cluster.statuses()
+                .filter(MemberStatus::isLeader)
+                .map(MemberStatus::memberId)
+                .findFirst();
+        Optional<EtcdVersion> target = targetVersion(request);
+        List<RolloutMemberView> members = new ArrayList<>();
+        for (Member member : selected) {
+            boolean isLeader = leader.isPresent() && leader.get().equals(member.id());
+            String explanation = (isLeader ? "Leader (transfers leadership first)." : "Follower.")
+                    + (request.ifRequired() ? " Skipped unless a restart is pending." : "");
+            RolloutMemberView view =
+                    RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
+            boolean upgraded = target.isPresent() && target.get().equals(version(member, cluster));
+            members.add(
+                    upgraded
+                            ? Rollout.withState(
+                                    view, RolloutMemberState.SKIPPED, UpgradeSteps.alreadyUpgraded(target.get()), now)
+                            : view);
+        }
+        return Rollout.sortMembers(members, leader);
+    }
+
+    private static List<Member> allMembers(ClusterView cluster) {
+        return cluster.members().map(MemberList::members).orElse(List.of());
+    }
+
+    /** Returns the members with the given names or IDs, without duplicates. */
+    private static List<Member> resolveMembers(List<String> names, List<Member> members)
+            throws RequestRefusedException {
+        List<Member> selected = new ArrayList<>();
+        for (String name : names) {
+            List<Member> matches = members.stream()
+                    .filter(member ->
+                            member.name().equals(name) || member.id().hex().equals(name))
+                    .toList();
+            if (matches.size() != 1) {
+                throw invalid((matches.isEmpty() ? "No member is named '" : "Several members are named '") + name
+                        + "'. Members: " + Member.labels(members) + ".");
+            }
+            if (matches.get(0).learner()) {
+                throw invalid(matches.get(0).label() + " is a learner. Rollouts include only voters.");
+            }
+            if (!selected.contains(matches.get(0))) {
+                selected.add(matches.get(0));
+            }
+        }
+        return selected;
+    }
+
+    private static RequestRefusedException invalid(String reason) {
+        return new RequestRefusedException(
+                Reason.UNSUPPORTED,
+                Notice.of("Rollout refused. Nothing was started.").withDetail(reason));
+    }
+
+    private static EtcdVersion version(Member member, ClusterView cluster) throws RequestRefusedException {
+        return cluster.status(member.id())
+                .flatMap(status -> EtcdVersion.parse(status.version()))
+                .orElseThrow(() -> new RequestRefusedException(
+                        Reason.NOT_READY,
+                        Notice.of("Cannot determine the etcd version of " + member.label()
+                                        + ": the member is unreachable.")
+                                .withNext(CHECK_HEALTH)));
+    }
+
+    /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
+    private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
+        List<String> overrides = plan.view().overrides();
+        List<GateView> gates = new ArrayList<>(stopGates.apply(
+                OperationRequest.of(plan.view().kind().operation()).withOverrides(overrides)));
+        GateView membersHealthy = checkMembersHealthy(cluster);
+        boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);
+        boolean othersUnhealthy = Gate.failed(gates).stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY));
+        boolean alreadyReported = !membersHealthy.passed() && localHealthy && othersUnhealthy;
+        gates.add(alreadyReported ? membersHealthy.withCause(GateId.OTHERS_HEALTHY) : membersHealthy);
+        // Do not wait for agents if another gate has already failed.
+        Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
+        Deadline deadline = time.after(timeout);
+        List<RolloutMemberView> members = plan.view().membersInState(RolloutMemberState.PENDING);
+        GateView agentsPresent = checkAgentsPresent(cluster, members, deadline);
+        gates.add(agentsPresent);
+        String hook = plan.view().hook();
+        if (hook == null) {
+            return gates;
+        }
+        gates.add(checkHookRunnable(hooks, hook));
+        GateView clusterKey = checkClusterKey(members, agentsPresent, deadline);
+        gates.add(clusterKey);
+        plan.targetVersion().ifPresent(target -> {
+            gates.add(UpgradePath.check(target, cluster));
+            gates.addAll(
+                    clusterKey.passed()
+                            ? hostChecks.checkAll(members, target, hook, overrides, cluster)
+                            : List.of(GateView.fail(
+                                            GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
+                                    .withCause(GateId.CLUSTER_KEY)));
+        });
+        return gates;
+    }
+
+    private static GateView checkMembersHealthy(ClusterView cluster) {
+        List<String> unhealthy = allMembers(cluster).stream()
+                .filter(member -> !cluster.isHealthy(member))
+                .map(Member::label)
+                .toList();
+        if (unhealthy.isEmpty() && !cluster.observations().isEmpty()) {
+            return GateView.pass(GateId.ALL_MEMBERS_HEALTHY, "All members are healthy.");
+        }
+        String evidence = unhealthy.isEmpty()
+                ? "No member list is available."
+                : "Unhealthy members: " + String.join(", ", unhealthy) + ".";
+        return GateView.fail(GateId.ALL_MEMBERS_HEALTHY, evidence, CHECK_HEALTH);
+    }
+
+    private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Deadline deadline) {
+        if (cluster.servingVoters().isEmpty()) {
+            return GateView.fail(
+                    GateId.ALL_AGENTS_RUNNING,
+                    "Cannot determine which agents are running: the cluster has no quorum.",
+                    CHECK_HEALTH);
+        }
+        List<String> missing;
+        try {
+            missing = awaitAgents(members, agent -> true, deadline);
+        } catch (CoordinationException e) {
+            return GateView.fail(GateId.ALL_AGENTS_RUNNING, e.getMessage(), CHECK_HEALTH);
+        }
+        return missing.isEmpty()
+                ? GateView.pass(GateId.ALL_AGENTS_RUNNING, "Every member has a running agent.")
+                : GateView.fail(
+                        GateId.ALL_AGENTS_RUNNING,
+                        "No agent is running for " + String.join(", ", missing) + ".",
+                        new NextStep("On each of those hosts", "systemctl start etcd-agent"),
+                        new NextStep("To list the running agents", "etcd-agentctl agents"));
+    }
+
+    /**
+     * Compares the local cluster key with those that the agents have registered. The registry is not authenticated, so
+     * this check serves only to detect misconfiguration early. Each agent verifies the rollout itself.
+     */
+    private GateView checkClusterKey(List<RolloutMemberView> members, GateView agentsPresent, Deadline deadline) {
+        try {
+            String keyId = authorizer.keySource().read().id();
+            if (!agentsPresent.passed()) {
+                return GateView.fail(GateId.CLUSTER_KEY, "Cannot compare the cluster keys of all agents.")
+                        .withCause(GateId.ALL_AGENTS_RUNNING);
+            }
+            List<String> mismatched = awaitAgents(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
+            return mismatched.isEmpty()
+                    ? GateView.pass(GateId.CLUSTER_KEY, "All agents have the same cluster key.")
+                    : GateView.fail(
+                            GateId.CLUSTER_KEY,
+                            "The cluster key is missing, unusable or different on " + String.join(", ", mismatched)
+                                    + ".",
+                            ClusterKey.copyStep());
+        } catch (UnusableKeyException e) {
+            return GateView.fail(
+                    GateId.CLUSTER_KEY, e.notice().summary(), e.notice().next().toArray(NextStep[]::new));
+        } catch (CoordinationException e) {
+            return GateView.fail(GateId.CLUSTER_KEY, e.getMessage(), CHECK_HEALTH);
+        }
+    }
+
+    /** Waits until every member has a matching agent, and returns the members that have none at the deadline. */
+    private List<String> awaitAgents(List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline)
+            throws CoordinationException {
+        try {
+            return Poller.of(time, POLL_INTERVAL)
+                    .poll(deadline, () -> findMembersWithoutAgent(members, filter), List::isEmpty);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return members.stream().map(Rollout::label).toList();
+        }
+    }
+
+    private List<String> findMembersWithoutAgent(List<RolloutMemberView> members, Predicate<AgentView> filter)
+            throws CoordinationException {
+        Set<String> registered = registry.agents().stream()
+                .filter(filter)
+                .map(AgentView::memberId)
+                .collect(Collectors.toSet());
+        return members.stream()
+                .filter(member -> !registered.contains(member.id()))
+                .map(Rollout::label)
+                .toList();
+    }
+
+    /**
+     * Checks the hook on this node only. If the hook is missing on another node, the rollout pauses before anything is
+     * stopped there.
+     */
+    static GateView checkHookRunnable(Hooks hooks, String hook) {
+        Optional<String> blocker = hooks.blocker(hook);
+        return blocker.isEmpty()
+                ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook '" + hook + "' can run on this node.")
+                : GateView.fail(GateId.HOOK_RUNNABLE, blocker.get())
+                        .withRemedy("Install the hook on every node. It must be executable and owned by root.");
+    }
+
+    /** Used only for a dry run. An actual start relies on the transaction in {@link RolloutStore#create}. */
+    private GateView checkNoOtherRollout(LocalNode node) {
+        try {
+            Optional<Rollout> active = findActive(node);
+            if (active.isEmpty()) {
+                return GateView.pass(GateId.NO_OTHER_ROLLOUT, "No other rollout is running or paused.");
+            }
+            Notice conflict = describeConflict(active.get());
+            return GateView.fail(
+                    GateId.NO_OTHER_ROLLOUT, conflict.summary(), conflict.next().toArray(NextStep[]::new));
+        } catch (CoordinationException e) {
+            return GateView.fail(GateId.NO_OTHER_ROLLOUT, e.getMessage(), CHECK_HEALTH);
+        }
+    }
+}

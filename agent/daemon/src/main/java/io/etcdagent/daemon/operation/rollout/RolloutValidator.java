@@ -1,0 +1,84 @@
+package io.etcdagent.daemon.operation.rollout;
+
+import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
+
+import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.etcd.coordination.FieldRules.InvalidFieldException;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
+import java.time.DateTimeException;
+import java.util.HashSet;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Validates a stored rollout as strictly as the request that starts one. Messages and log lines are only displayed, and
+ * are escaped on output. {@link RolloutNextSteps} restricts the suggested commands.
+ */
+final class RolloutValidator {
+
+    /** Lower than the general line limit, because the requester is embedded in the disruption record of each step. */
+    private static final int MAX_REQUESTER_LENGTH = FieldRules.MAX_LINE_LENGTH - 200;
+
+    private RolloutValidator() {}
+
+    static void validate(Rollout rollout, String name) throws InvalidFieldException {
+        RolloutView view = rollout.view();
+        require("id", FieldRules.isId(name) && view.id().equals(name));
+        require("clusterId", FieldRules.isHexId(rollout.clusterId()));
+        require("excludedIds", rollout.excludedIds().stream().allMatch(FieldRules::isHexId));
+        require("invocationId", FieldRules.isLine(rollout.invocationId()));
+        require("window", isWindow(rollout.window()) && FieldRules.isLine(view.window()));
+        require("state", view.state() != RolloutState.PLANNED);
+        require("reason", FieldRules.isReason(view.reason()));
+        require("requestedBy", FieldRules.isLine(view.requestedBy(), MAX_REQUESTER_LENGTH));
+        require("createdAt", FieldRules.isLine(view.createdAt()));
+        require("endedAt", FieldRules.isLine(view.endedAt()));
+        require(
+                "hook",
+                FieldRules.isHookName(view.hook()) && (view.hook() == null || view.kind() != RolloutKind.DEFRAGMENT));
+        require("ifRequired", !view.ifRequired() || (view.hook() == null && view.kind() == RolloutKind.RESTART));
+        require(
+                "settleMillis",
+                view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
+        require("overrides", FieldRules.isRolloutOverrides(view.overrides()));
+        require("failureBudget", FieldRules.isFailureBudget(view.failureBudget()));
+        UpgradeView upgrade = view.upgrade();
+        // An upgrade must have a hook, because only rollouts with a hook are authenticated.
+        require(
+                "upgrade",
+                view.kind() == RolloutKind.UPGRADE
+                        ? upgrade != null && view.hook() != null && isUpgrade(upgrade)
+                        : upgrade == null);
+        RolloutPause pause = view.pause();
+        require("pause", pause == null || (FieldRules.isLine(pause.pausedBy()) && FieldRules.isLine(pause.since())));
+        Set<String> memberIds = new HashSet<>();
+        for (RolloutMemberView member : view.members()) {
+            require("members.id", FieldRules.isHexId(member.id()) && memberIds.add(member.id()));
+            require("members.name", FieldRules.isLine(member.name()));
+            require("members.startedAt", FieldRules.isLine(member.startedAt()));
+            require("members.endedAt", FieldRules.isLine(member.endedAt()));
+        }
+    }
+
+    private static boolean isUpgrade(UpgradeView upgrade) {
+        UpgradeBackup backup = upgrade.backup();
+        return FieldRules.isVersion(upgrade.targetVersion())
+                && FieldRules.isVersion(upgrade.previousVersion())
+                && (backup == null || (FieldRules.isLine(backup.memberName()) && FieldRules.isLine(backup.file())));
+    }
+
+    private static boolean isWindow(@Nullable String text) {
+        try {
+            return text == null
+                    || FieldRules.isLine(MaintenanceWindow.parse(text).text());
+        } catch (DateTimeException e) {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,530 @@
+package io.etcdagent.daemon.operation.rollout;
+
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.rollout.AuthorizationLedger.Claim;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import java.time.Duration;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.util.Locale;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Advances a rollout. Any agent may change the state of the rollout, but each member's step is run only by its own
+ * agent. Every action depends only on the current state, so it can be repeated, even after an agent restart. Not
+ * thread-safe.
+ */
+final class RolloutWorker {
+
+    private static final Logger log = LoggerFactory.getLogger(RolloutWorker.class);
+
+    /**
+     * The minimum interval between reads of the member list. Without it, every agent would read the list on every
+     * progress update.
+     */
+    private static final Duration RECONCILE_INTERVAL = Duration.ofSeconds(4);
+
+    private static final DateTimeFormatter OPENING_FORMAT =
+            DateTimeFormatter.ofPattern("uuuu-MM-dd HH:mm VV", Locale.ROOT);
+
+    private final RolloutStore store;
+    private final AgentRegistry registry;
+    private final Operations operations;
+    private final LocalEtcd localEtcd;
+    private final Coordination coordination;
+    private final RolloutAuthorizer authorizer;
+    private final UpgradeSteps upgradeSteps;
+    private final Duration verifyTimeout;
+    private final Duration hookTimeout;
+    private final Duration gateTimeout;
+    private final Runnable wakeUp;
+    private final Time time;
+
+    private final StallDetector stallDetector;
+    private Deadline nextReconcile;
+
+    /** The operation that this process started for the current step. */
+    private @Nullable String operationId;
+
+    /** The rollout for which that operation was started, if it runs a hook. */
+    private @Nullable Rollout hookRollout;
+
+    /** Whether this worker canceled that operation because the rollout was suspended. */
+    private boolean canceled;
+
+    /** The deadline for finishing the work that a previous agent process left pending. */
+    private @Nullable Deadline pendingWorkDeadline;
+
+    /**
+     * Creates a worker.
+     *
+     * @param gateTimeout how long a step waits for its gates to pass
+     * @param wakeUp requests another call of {@link #advance}; may be called on any thread
+     */
+    RolloutWorker(
+            RolloutStore store,
+            AgentRegistry registry,
+            Operations operations,
+            LocalEtcd localEtcd,
+            Coordination coordination,
+            RolloutAuthorizer authorizer,
+            UpgradeSteps upgradeSteps,
+            Duration verifyTimeout,
+            Duration hookTimeout,
+            Time time,
+            Duration gateTimeout,
+            Runnable wakeUp) {
+        this.store = store;
+        this.registry = registry;
+        this.operations = operations;
+        this.localEtcd = localEtcd;
+        this.coordination = coordination;
+        this.authorizer = authorizer;
+        this.upgradeSteps = upgradeSteps;
+        this.verifyTimeout = verifyTimeout;
+        this.hookTimeout = hookTimeout;
+        this.gateTimeout = gateTimeout;
+        this.wakeUp = wakeUp;
+        this.time = time;
+        this.nextReconcile = time.after(Duration.ZERO);
+        this.stallDetector = new StallDetector(hookTimeout, time);
+    }
+
+    /**
+     * Updates the ledger and cancels a hook operation that is no longer authorized. Does not rely on the local member's
+     * entry in the rollout, which an etcd client could change to prevent the cancellation.
+     *
+     * @param current the current rollout of this cluster
+     */
+    void observe(Optional<Rollout> current) {
+        recordHookResult();
+        authorizer.observe(current);
+        Rollout rollout = hookRollout;
+        Optional<OperationEvents> events = findOperation();
+        if (rollout == null || events.isEmpty()) {
+            return;
+        }
+        if (authorizer.ledger().isValid(rollout.id())) {
+            cancelIfSuspended(rollout, events.get().view());
+        } else {
+            cancel(events.get().view(), rollout, "no longer running");
+        }
+    }
+
+    /** Cancels the current step if possible, because a rollout that cannot be read may have been paused or aborted. */
+    void observeUnreadable() {
+        observe(Optional.empty());
+        findOperation().ifPresent(events -> cancel(events.view(), "the rollout cannot be read"));
+    }
+
+    private void recordHookResult() {
+        try {
+            if (authorizer.ledger().isAwaitingResult()) {
+                coordination.store().read().ifPresent(authorizer.ledger()::recordResult);
+            }
+        } catch (OperationStoreException e) {
+            log.debug("{}", e.getMessage());
+        }
+    }
+
+    /** Performs the next action, if one is due. The rollout must have just been read and passed to {@link #observe}. */
+    void advance(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
+        if (!rollout.isRunning()) {
+            stallDetector.reset();
+        }
+        Rollout concluded = conclude(rollout);
+        Optional<RolloutMemberView> localMember = rollout.member(member);
+        Optional<RolloutMemberView> nextMember = rollout.isRunning() ? rollout.nextMember(leader) : Optional.empty();
+        Optional<Notice> rejection = localMember
+                .filter(local -> rollout.isRunning() && local.state() != RolloutMemberState.SKIPPED)
+                .flatMap(local -> authorizer.findRejection(rollout, Rollout.label(local)));
+        if (rejection.isPresent()) {
+            log.warn("Rejected rollout {}: {}", rollout.id(), rejection.get().summary());
+            write(rollout.pauseAutomatically(rejection.get(), time.timestamp()));
+        } else if (!concluded.equals(rollout)) {
+            write(concluded);
+        } else if (localMember.isPresent() && localMember.get().state() == RolloutMemberState.RUNNING) {
+            continueStep(rollout, localMember.get());
+        } else if (nextMember.isEmpty() || !nextMember.equals(localMember) || !startStep(rollout, localMember.get())) {
+            // Only idle agents perform housekeeping, so that housekeeping never delays a step.
+            Rollout updated = performHousekeeping(rollout, nextMember);
+            if (!updated.equals(rollout)) {
+                write(updated);
+            }
+        }
+    }
+
+    private Rollout conclude(Rollout rollout) {
+        Rollout concluded = rollout.conclude(time.timestamp());
+        boolean allDone = rollout.isActive() && concluded.view().state() == RolloutState.SUCCEEDED;
+        return rollout.targetVersion()
+                .filter(target -> allDone)
+                .map(target -> upgradeSteps.finish(rollout, target))
+                .orElse(concluded);
+    }
+
+    /** Writes a change to the state of the rollout. The first agent to write it wins. */
+    private void write(Rollout updated) throws CoordinationException {
+        if (store.write(updated).isPresent() && !updated.isActive()) {
+            OperationEvents.audit(
+                    updated.unverifiedRequester(),
+                    "rollout " + updated.id(),
+                    updated.view().state().wireName() + ": " + updated.view().message());
+        }
+        wakeUp.run();
+    }
+
+    private Rollout performHousekeeping(Rollout rollout, Optional<RolloutMemberView> nextMember)
+            throws CoordinationException {
+        // Reconcile even while the rollout is paused, because the member that caused the pause may be replaced.
+        if (rollout.isActive() && nextReconcile.isExpired()) {
+            nextReconcile = time.after(RECONCILE_INTERVAL);
+            Rollout reconciled = rollout.reconcile(store.members(), time.timestamp());
+            if (!reconciled.equals(rollout)) {
+                return reconciled;
+            }
+        }
+        return nextMember.isEmpty()
+                ? rollout
+                : stallDetector.pauseIfStalled(rollout, nextMember.get(), registry.agents());
+    }
+
+    /** Starts the step of the local member. Returns false if it cannot start yet, after reporting the reason. */
+    private boolean startStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        Optional<EtcdVersion> target = rollout.targetVersion();
+        if (target.isPresent() && target.equals(upgradeSteps.runningVersion())) {
+            report(rollout, localMember, RolloutMemberState.SKIPPED, UpgradeSteps.alreadyUpgraded(target.get()));
+            return true;
+        }
+        Optional<ZonedDateTime> nextOpening = rollout.nextOpening(time.now());
+        if (nextOpening.isPresent() && rollout.isScheduled()) {
+            // Waiting for the next window would block the operators' rollouts, possibly for a week.
+            report(rollout, localMember, RolloutMemberState.SKIPPED, Notice.of("The maintenance window has closed."));
+            return true;
+        }
+        if (nextOpening.isPresent()) {
+            Notice notice = Notice.of("Waiting for the maintenance window, which opens at "
+                    + OPENING_FORMAT.format(nextOpening.get()) + ".");
+            report(rollout, localMember, RolloutMemberState.PENDING, notice);
+            return false;
+        }
+        Optional<String> invocationId = invocationId();
+        Optional<Notice> blocker = blocker();
+        if (blocker.isEmpty()) {
+            // Another disruption, such as a reboot of another host, would fail a gate, which would fail this step.
+            blocker = coordination
+                    .record()
+                    .read()
+                    .map(stored -> Notice.of(stored.disruption().describe()));
+        }
+        if (blocker.isPresent()) {
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.PENDING,
+                    blocker.get().asCauseOf("Waiting for other work to finish."));
+            return false;
+        }
+        if (invocationId.isEmpty()) {
+            // The invocation ID is needed later to determine whether the member was restarted.
+            Notice notice = Notice.of("Waiting: cannot read the invocation ID of "
+                            + localEtcd.unit().name() + ".")
+                    .withNext(
+                            "To check the unit",
+                            localEtcd.unit().manualCommands().status());
+            report(rollout, localMember, RolloutMemberState.PENDING, notice);
+            return false;
+        }
+        Optional<Rollout> preparing = target.flatMap(version -> upgradeSteps.prepare(rollout, localMember, version));
+        if (preparing.isPresent()) {
+            writeIfChanged(rollout, preparing.get());
+            return true;
+        }
+        if (!claimHook(rollout, localMember, invocationId.get())) {
+            return true;
+        }
+        // Reset before the write, so that the previous operation is not mistaken for this step's operation.
+        operationId = null;
+        RolloutMemberView started =
+                Rollout.withState(localMember, RolloutMemberState.RUNNING, Notice.of("Starting."), time.timestamp());
+        // The compare-and-swap lets only one agent start a step.
+        Optional<Rollout> updated = store.write(rollout.withMember(started).withInvocationId(invocationId.get()));
+        if (updated.isPresent()) {
+            submitOperation(updated.get(), started);
+        }
+        return true;
+    }
+
+    /** Claims the rollout's hook, if it has one. Returns false if the hook must not run, after reporting the reason. */
+    private boolean claimHook(Rollout rollout, RolloutMemberView localMember, String invocationId)
+            throws CoordinationException {
+        // The new operation will overwrite the checkpoint that shows the result of the previous one.
+        recordHookResult();
+        if (rollout.targetVersion().isPresent()) {
+            // The member is not running the target version, regardless of what a previous hook run reported.
+            authorizer.ledger().discardSuccess();
+        }
+        String hook = rollout.view().hook();
+        Claim claim = hook == null ? Claim.GRANTED : authorizer.ledger().claimHook(hook, invocationId);
+        String outcome = switch (claim) {
+            case GRANTED -> null;
+            case ALREADY_SUCCEEDED -> "has already succeeded on this member.";
+            case ALREADY_USED -> "may already have run on this member. It is repeated only if the rollout is resumed.";
+            case NOT_RECORDED -> "was not run, because the agent cannot write to its state directory.";
+        };
+        if (outcome != null) {
+            RolloutMemberState state =
+                    claim == Claim.ALREADY_SUCCEEDED ? RolloutMemberState.SUCCEEDED : RolloutMemberState.FAILED;
+            report(rollout, localMember, state, Notice.of("Hook '" + hook + "' " + outcome));
+        }
+        return claim == Claim.GRANTED;
+    }
+
+    private void submitOperation(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        OperationRequest request = OperationRequest.of(rollout.view().kind().operation())
+                .withTargetVersion(
+                        rollout.targetVersion().map(EtcdVersion::toString).orElse(null))
+                .withReason(rollout.view().reason())
+                .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
+                .withHook(rollout.view().hook())
+                .withOverrides(rollout.view().overrides())
+                .withIfRequired(rollout.view().ifRequired());
+        String requestedBy = rollout.unverifiedRequester();
+        try {
+            OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());
+            operationId = view.id();
+            hookRollout = rollout.hasHook() ? rollout : null;
+            canceled = false;
+            operations.events(view.id()).subscribe(event -> wakeUp.run());
+        } catch (RequestRefusedException e) {
+            if (e.reason() == RequestRefusedException.Reason.UNSUPPORTED) {
+                report(rollout, localMember, RolloutMemberState.FAILED, e.notice());
+            } else {
+                // Retried on the next poll.
+                report(
+                        rollout,
+                        localMember,
+                        RolloutMemberState.RUNNING,
+                        e.notice().asCauseOf("Waiting: the agent cannot start the operation yet."));
+            }
+        }
+    }
+
+    private void continueStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        Optional<OperationEvents> events = findOperation();
+        if (events.isPresent()) {
+            OperationView operation = events.get().view();
+            cancelIfSuspended(rollout, operation);
+            reportOperation(rollout, localMember, operation);
+            return;
+        }
+        Optional<Notice> blocker = blocker();
+        if (blocker.isPresent()) {
+            awaitPendingWork(rollout, localMember, blocker.get());
+        } else {
+            pendingWorkDeadline = null;
+            resolveInterruptedStep(rollout, localMember);
+        }
+    }
+
+    private Optional<OperationEvents> findOperation() {
+        try {
+            return operationId == null ? Optional.empty() : Optional.of(operations.events(operationId));
+        } catch (RequestRefusedException e) {
+            return Optional.empty();
+        }
+    }
+
+    /**
+     * Cancels the operation if the rollout is no longer running or its window has closed, unless the operation is past
+     * its point of no return.
+     */
+    private void cancelIfSuspended(Rollout rollout, OperationView operation) {
+        if (!rollout.isRunning()) {
+            cancel(operation, rollout, rollout.view().state().wireName());
+        } else if (rollout.nextOpening(time.now()).isPresent()) {
+            cancel(operation, rollout, "outside its maintenance window");
+        }
+    }
+
+    private void cancel(OperationView operation, Rollout rollout, String condition) {
+        cancel(operation, "rollout " + rollout.id() + " is " + condition);
+    }
+
+    private void cancel(OperationView operation, String reason) {
+        if (canceled || operation.state() != OperationState.RUNNING) {
+            return;
+        }
+        try {
+            operations.cancel(operation.id());
+            canceled = true;
+            log.info("Canceled operation {} before the stop, because {}", operation.id(), reason);
+        } catch (RequestRefusedException e) {
+            log.debug("Letting operation {} finish: {}", operation.id(), e.getMessage());
+        }
+    }
+
+    private void reportOperation(Rollout rollout, RolloutMemberView localMember, OperationView operation)
+            throws CoordinationException {
+        if (operation.state() == OperationState.CANCELED && canceled) {
+            String cause =
+                    rollout.isRunning() ? "interrupted" : rollout.view().state().wireName();
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.PENDING,
+                    Notice.of("Not stopped, because the rollout was " + cause + "."));
+            return;
+        }
+        RolloutMemberState state = switch (operation.state()) {
+            case RUNNING -> RolloutMemberState.RUNNING;
+            case SUCCEEDED -> operation.skipped() ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
+            // A refusal has changed nothing. Pausing an unattended rollout for it would block all later rollouts.
+            case REFUSED -> rollout.isScheduled() ? RolloutMemberState.SKIPPED : RolloutMemberState.FAILED;
+            case CANCELED, FAILED -> RolloutMemberState.FAILED;
+        };
+        report(rollout, Rollout.withState(localMember, state, operation, time.timestamp()));
+    }
+
+    /** Waits for the work that a previous agent process left pending, and fails the member on timeout. */
+    private void awaitPendingWork(Rollout rollout, RolloutMemberView localMember, Notice blocker)
+            throws CoordinationException {
+        Duration timeout = verifyTimeout
+                .plusMillis(rollout.view().settleMillis())
+                .plus(rollout.view().hook() == null ? Duration.ZERO : hookTimeout);
+        if (pendingWorkDeadline == null) {
+            pendingWorkDeadline = time.after(timeout);
+        }
+        if (!pendingWorkDeadline.isExpired()) {
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.RUNNING,
+                    blocker.asCauseOf("The agent was restarted and is finishing its pending work."));
+            return;
+        }
+        pendingWorkDeadline = null;
+        Notice notice = blocker.asCauseOf(
+                "The agent was restarted and did not finish its pending work within " + timeout.toSeconds() + " s.");
+        report(rollout, Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp()));
+    }
+
+    /**
+     * Determines the result of a step that was interrupted by an agent restart. Only the checkpoint shows whether the
+     * operation restarted the member, because a new invocation may also come from an external restart that bypassed the
+     * gates.
+     */
+    private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        Optional<String> previousInvocationId = Optional.ofNullable(rollout.invocationId());
+        Optional<LastOperation> restart = coordination
+                .store()
+                .lastOperation()
+                .filter(last -> rollout.view().kind().operation() == OperationKind.RESTART
+                        && last.kind() == OperationKind.RESTART
+                        && last.hasStopped(previousInvocationId));
+        String hook = rollout.view().hook();
+        // Without a checkpoint, the hook may or may not have run. Do not repeat it, because a host that loses its state
+        // directory on every boot would reboot forever.
+        boolean hookMayHaveRun =
+                hook != null && (restart.isPresent() || !invocationId().equals(previousInvocationId));
+        boolean succeeded = restart.isPresent() && restart.get().state() == OperationState.SUCCEEDED;
+        String label = Rollout.label(localMember);
+        if (hookMayHaveRun && !succeeded) {
+            Notice notice = Notice.of("The result of hook '" + hook + "' is unknown, because both " + label
+                            + " and its agent were restarted.")
+                    .withNext(RolloutNextSteps.LIST_OPERATIONS)
+                    .withNext(RolloutNextSteps.HOOK_OUTPUT);
+            report(rollout, localMember, RolloutMemberState.FAILED, notice);
+        } else if (restart.isPresent() && hasFailedVerification()) {
+            Notice notice =
+                    Notice.of(label + " was restarted but failed verification.").withNext(NextStep.diagnose());
+            report(rollout, localMember, RolloutMemberState.FAILED, notice);
+        } else if (restart.isPresent()) {
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.SUCCEEDED,
+                    Notice.of(label + " was restarted and is healthy."));
+        } else {
+            // The step is repeated, including its gates.
+            report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));
+        }
+    }
+
+    private boolean hasFailedVerification() {
+        try {
+            return coordination
+                    .store()
+                    .read()
+                    .map(OperationCheckpoint::hasFailedVerification)
+                    .orElse(false);
+        } catch (OperationStoreException e) {
+            return true;
+        }
+    }
+
+    /** Returns why this agent cannot accept an operation now, or empty if it can. */
+    private Optional<Notice> blocker() {
+        Optional<OperationView> current = operations.current();
+        if (current.isPresent()) {
+            return Optional.of(Notice.of("Operation " + current.get().id() + " ("
+                    + current.get().kind().wireName() + ") is running on that node."));
+        }
+        PendingWork pendingWork = operations.pendingWork();
+        return pendingWork instanceof PendingWork.None ? Optional.empty() : Optional.of(pendingWork.notice());
+    }
+
+    private Optional<String> invocationId() {
+        try {
+            return localEtcd.unit().state().invocationId();
+        } catch (UnitException e) {
+            return Optional.empty();
+        }
+    }
+
+    private void report(Rollout rollout, RolloutMemberView localMember, RolloutMemberState state, Notice notice)
+            throws CoordinationException {
+        report(rollout, Rollout.withState(localMember, state, notice, time.timestamp()));
+    }
+
+    /** Writes the state of the local member. A conflicting write is retried on the next poll. */
+    private void report(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        RolloutMemberView verified = rollout.targetVersion()
+                .filter(target -> localMember.state() == RolloutMemberState.SUCCEEDED)
+                .map(target -> upgradeSteps.verify(localMember, target))
+                .orElse(localMember);
+        writeIfChanged(rollout, rollout.withMember(verified));
+    }
+
+    private void writeIfChanged(Rollout rollout, Rollout updated) throws CoordinationException {
+        if (!updated.equals(rollout)) {
+            store.write(updated);
+        }
+    }
+}

@@ -1,0 +1,101 @@
+package io.etcdagent.daemon.operation.rollout;
+
+import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Pauses a rollout if the agent of the next member is down or does not start its step. No other agent can run that
+ * step, so the rollout would otherwise wait forever. Not thread-safe.
+ */
+final class StallDetector {
+
+    /** Longer than an agent needs to start and verify its member after an agent restart or a failure. */
+    private static final Duration STALL_TIMEOUT = Duration.ofMinutes(3);
+
+    private record StepState(String rolloutId, String memberId, RolloutMemberState state) {}
+
+    private final Duration rebootTimeout;
+    private final Time time;
+    private Deadline deadline;
+    private @Nullable StepState lastState;
+
+    StallDetector(Duration rebootTimeout, Time time) {
+        this.rebootTimeout = rebootTimeout;
+        this.time = time;
+        this.deadline = time.after(STALL_TIMEOUT);
+    }
+
+    /** Resets the stall timeout. */
+    void reset() {
+        lastState = null;
+    }
+
+    /**
+     * Pauses the rollout if the timeout has expired, and otherwise returns it unchanged. Any progress restarts the
+     * timeout. A different reason for waiting does not count as progress.
+     */
+    Rollout pauseIfStalled(Rollout rollout, RolloutMemberView member, List<AgentView> agents) {
+        if (member.state() == RolloutMemberState.PENDING
+                && rollout.nextOpening(time.now()).isPresent()) {
+            reset();
+            return rollout;
+        }
+        Optional<AgentView> agent = agents.stream()
+                .filter(candidate -> candidate.memberId().equals(member.id()))
+                .findFirst();
+        boolean backingUp = rollout.backup()
+                .filter(backup -> backup.file() == null && backup.memberName().equals(member.name()))
+                .isPresent();
+        boolean inProgress = agent.isPresent() && (member.state() == RolloutMemberState.RUNNING || backingUp);
+        boolean rebooting = isRebooting(rollout, member);
+        StepState state = new StepState(rollout.id(), member.id(), member.state());
+        if (inProgress || !state.equals(lastState)) {
+            lastState = state;
+            deadline = time.after(rebooting ? rebootTimeout : STALL_TIMEOUT);
+        }
+        if (!deadline.isExpired()) {
+            return rollout;
+        }
+        Notice cause =
+                agent.isPresent() ? describeIdleAgent(member, agent.get()) : describeMissingAgent(member, rebooting);
+        return rollout.pauseAutomatically(cause, time.timestamp());
+    }
+
+    private static Notice describeIdleAgent(RolloutMemberView member, AgentView agent) {
+        Notice notice = Notice.of(
+                        Rollout.label(member) + " did not start its step within " + STALL_TIMEOUT.toMinutes() + " min.")
+                .withDetail("Its agent (version " + agent.agentVersion() + ") is running on " + agent.host() + ".");
+        return member.message().isEmpty()
+                ? notice.withNext(RolloutNextSteps.AGENT_LOG.on(agent.host()))
+                : Rollout.withMemberDetails(notice, List.of(member));
+    }
+
+    private Notice describeMissingAgent(RolloutMemberView member, boolean rebooting) {
+        return rebooting
+                ? Notice.of(Rollout.label(member) + " did not return from its reboot within "
+                                + rebootTimeout.toSeconds() + " s.")
+                        .withDetail("Check the console of its host.")
+                : Notice.of(Rollout.label(member) + " has no running agent.")
+                        .withNext(RolloutNextSteps.START_AGENT.on(member.name()));
+    }
+
+    /** Returns whether the member's host is rebooting or about to reboot. */
+    private static boolean isRebooting(Rollout rollout, RolloutMemberView member) {
+        Phase phase = member.phase();
+        return OperationRequest.isRebootHook(rollout.view().hook())
+                && phase != null
+                && PhaseRules.mayHaveStoppedEtcd(OperationKind.RESTART, phase);
+    }
+}

@@ -1,8 +1,0 @@
-/**
- * Manages local files: the agent's crash-safe state files, and etcd's data directory, which is moved aside before a
- * member is replaced.
- */
-@NullMarked
-package io.etcdagent.daemon.storage;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,0 @@
-/** Clocks, threads and waiting. Tests substitute a simulated {@link Time}. */
-@NullMarked
-package io.etcdagent.daemon.time;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,0 @@
-/** Loads certificates and keys from files, and reloads them when they are renewed. */
-@NullMarked
-package io.etcdagent.daemon.tls;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * Control of the local etcd service. The rest of the agent depends on the {@link EtcdUnit}, {@link RescueTimer} and
- * {@link Hooks} interfaces; their implementations use systemd.
- */
-@NullMarked
-package io.etcdagent.daemon.unit;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.advice;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,297 @@
+package io.etcdagent.daemon.api.metrics;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.api.Samples;
+import io.etcdagent.daemon.backup.Backups.BackupStatus;
+import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.etcd.client.CertificateFile;
+import io.etcdagent.daemon.etcd.client.CertificateInfo;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.observation.resources.DatabaseHistory;
+import io.etcdagent.daemon.observation.resources.EtcdMetrics;
+import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
+import io.etcdagent.daemon.observation.resources.NodeMeasurements;
+import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.Promtool;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.testkit.Exposition;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalDouble;
+import java.util.OptionalLong;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.Test;
+
+class AgentMetricsIT {
+
+    private static final Histogram HISTOGRAM =
+            new Histogram(List.of(new Histogram.Bucket(0.001, 3), new Histogram.Bucket(0.002, 5)), 6, 0.75);
+
+    private static final String M1 = ClusterFixture.id(1).hex();
+    private static final String M2 = ClusterFixture.id(2).hex();
+
+    private final PrometheusText page = new PrometheusText();
+
+    /** Writes every metric at least once, to catch names that are missing from {@link Metric#ALL}. */
+    @Test
+    void render_writesExactlyTheDeclaredMetrics() {
+        page.put("etcd_agent_build_info", 1, "1.0");
+        page.put("etcd_agent_health_age_seconds", 1);
+        page.put("etcd_agent_measurement_age_seconds", 1);
+        page.put("etcd_agent_rollout_unsupported", false);
+        AgentMetrics.writeHealth(page, observation(), report());
+        MemberList members = observation().cluster().members().orElseThrow();
+        AgentMetrics.writeHighWaterMarks(page, members, Map.of(ClusterFixture.id(1), new Mark(3, 100, Samples.TIME)));
+        AgentMetrics.writeMeasurements(page, measurements(List.of(etcdMetrics(OptionalDouble.of(0))), 4096));
+        AgentMetrics.writeDisruption(page, disruption("2026-11-01T00:00:10Z"));
+        AgentMetrics.writeOperations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
+        AgentMetrics.writeRollout(page, Samples.rollout("r", RolloutState.PAUSED, 1, RolloutMemberState.FAILED));
+        AgentMetrics.writeBackups(page, new BackupStatus(Duration.ofHours(6), Duration.ofHours(1), false));
+        AgentMetrics.writeProcessMetrics(page);
+        EventCounters counters = new EventCounters(System::nanoTime);
+        counters.trackOperation(OperationKind.RESTART).accept(finishedEvent());
+        counters.writeTo(page);
+
+        assertEquals("", Promtool.checkMetrics(page.text()));
+        Exposition exposition = parsePage();
+        assertEquals(
+                Metric.ALL.stream().map(Metric::name).sorted().toList(),
+                exposition.families().stream().toList());
+        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::type)), exposition.types());
+        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::help)), exposition.helpTexts());
+    }
+
+    @Test
+    void writeHealth_omitsMetricsOfUnreachableMembers() {
+        AgentMetrics.writeHealth(page, observation(), report());
+        Exposition exposition = parsePage();
+
+        String cluster = ClusterFixture.CLUSTER_ID.hex();
+        assertEquals(
+                1, exposition.value("etcd_agent_node_info", "cluster_id", cluster, "member", "m1", "member_id", M1));
+        assertEquals(1, exposition.value("etcd_agent_cluster_members", "role", "learner"));
+        assertEquals(1, exposition.value("etcd_agent_cluster_quorum_members"));
+        assertEquals(0, exposition.value("etcd_agent_cluster_failure_tolerance_members"));
+        assertEquals(90, exposition.value("etcd_agent_member_raft_applied_index", "member_id", M1));
+        assertEquals(10, exposition.value("etcd_agent_member_raft_lag_entries", "member_id", M1));
+        assertEquals(1, exposition.value("etcd_agent_member_is_learner", "member_id", M2));
+        assertEquals(1, exposition.value("etcd_agent_member_rolled_back", "member_id", M2));
+        assertEquals(
+                List.of(),
+                exposition.findAll("etcd_agent_member_raft_index", "member_id", M2),
+                "m2 has no status, because m1 responds at its address");
+        assertEquals(1, exposition.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
+        assertEquals(1, exposition.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
+        assertEquals(0, exposition.value("etcd_agent_cluster_verdict", "verdict", "healthy"));
+        assertEquals(1, exposition.value("etcd_agent_check_state", "check", "disk-space", "state", "warning"));
+        assertEquals(1, exposition.value("etcd_agent_restart_pending"));
+    }
+
+    @Test
+    void writeDisruption_malformedTimestamp_omitsOnlyStartTime() {
+        AgentMetrics.writeDisruption(page, disruption("not a timestamp"));
+        Exposition exposition = parsePage();
+
+        assertEquals(1, exposition.value("etcd_agent_disruption", "member", "node2", "kind", "stop", "phase", "stop"));
+        assertEquals(List.of(), exposition.findAll("etcd_agent_disruption_start_timestamp_seconds"));
+    }
+
+    @Test
+    void writeOperations_reportsPendingWorkByState() {
+        AgentMetrics.writeOperations(page, Optional.empty(), new PendingWork.Maintenance(Notice.of("stopped")));
+
+        assertEquals(1, parsePage().value("etcd_agent_pending_work", "state", "maintenance"));
+        assertEquals(0, parsePage().value("etcd_agent_pending_work", "state", "cleanup"));
+        assertEquals(0, parsePage().value("etcd_agent_operation_running", "kind", "restart"));
+    }
+
+    @Test
+    void writeMeasurements_reportsEtcdMetrics() {
+        AgentMetrics.writeMeasurements(page, measurements(List.of(etcdMetrics(OptionalDouble.empty())), 4096));
+        Exposition exposition = parsePage();
+
+        assertEquals(1, exposition.value("etcd_agent_etcd_metrics_up"));
+        String fsync = "etcd_agent_etcd_wal_fsync_duration_seconds";
+        assertEquals(3, exposition.value(fsync + "_bucket", "le", "0.001"));
+        assertEquals(5, exposition.value(fsync + "_bucket", "le", "0.002"));
+        assertEquals(6, exposition.value(fsync + "_bucket", "le", "+Inf"));
+        assertEquals(6, exposition.value(fsync + "_count"));
+        assertEquals(0.75, exposition.value(fsync + "_sum"));
+        assertEquals(2, exposition.value("etcd_agent_etcd_leader_changes_seen_total"));
+        assertEquals(1, exposition.value("etcd_agent_etcd_slow_applies_total"));
+        assertEquals(List.of(), exposition.findAll("etcd_agent_etcd_proposals_failed_total"));
+        assertEquals(4096, exposition.value("etcd_agent_quota_bytes"));
+    }
+
+    @Test
+    void writeMeasurements_failedMeasurements_areOmitted() {
+        AgentMetrics.writeMeasurements(page, measurements(List.of(), -1));
+        Exposition exposition = parsePage();
+
+        assertEquals(0, exposition.value("etcd_agent_etcd_metrics_up"));
+        assertFalse(exposition.families().contains("etcd_agent_etcd_wal_fsync_duration_seconds"));
+        assertEquals(List.of(), exposition.findAll("etcd_agent_quota_bytes"), "unlimited quota");
+        assertEquals(1, exposition.findAll("etcd_agent_disk_free_bytes").size());
+        assertEquals(60, exposition.value("etcd_agent_disk_free_bytes", "path", "/var/lib/etcd"));
+        assertEquals(100, exposition.value("etcd_agent_disk_size_bytes", "path", "/var/lib/etcd"));
+        String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
+        assertEquals(1, exposition.findAll(expiry).size());
+        assertEquals(1_800_000_000, exposition.value(expiry, "path", "/pki/client.pem"));
+    }
+
+    @Test
+    void writeMeasurements_severalCertificates_reportsLeafOrLongestValidCa() {
+        List<CertificateFile> files = List.of(
+                new CertificateFile(
+                        Path.of("/pki/ca.pem"),
+                        List.of(certificate(true, 100), certificate(true, 300), certificate(true, 200)),
+                        Optional.empty()),
+                new CertificateFile(
+                        Path.of("/pki/chain.pem"),
+                        List.of(certificate(false, 100), certificate(true, 300)),
+                        Optional.empty()));
+        AgentMetrics.writeMeasurements(
+                page,
+                new NodeMeasurements(
+                        List.of(),
+                        Optional.empty(),
+                        OptionalLong.empty(),
+                        false,
+                        DatabaseHistory.EMPTY,
+                        List.of(),
+                        files,
+                        Optional.empty(),
+                        0));
+        Exposition exposition = parsePage();
+
+        String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
+        assertEquals(300, exposition.value(expiry, "path", "/pki/ca.pem"));
+        assertEquals(100, exposition.value(expiry, "path", "/pki/chain.pem"));
+    }
+
+    @Test
+    void unsignedToDouble_negativeLong_returnsPositiveValue() {
+        assertEquals(0x1p63, AgentMetrics.unsignedToDouble(Long.MIN_VALUE));
+        assertEquals(7, AgentMetrics.unsignedToDouble(7));
+        assertTrue(AgentMetrics.unsignedToDouble(-1) > 1.8e19);
+    }
+
+    private Exposition parsePage() {
+        return Exposition.parse(page.text());
+    }
+
+    /** Returns an observation in which the first member responds at the second member's address. */
+    private static HealthObservation observation() {
+        return ClusterFixture.of(1)
+                .learner(2)
+                .committed(100)
+                .applied(1, 90)
+                .reportsMemberId(2, ClusterFixture.id(1))
+                .rolledBack(2)
+                .alarm(2, "NOSPACE")
+                .observation();
+    }
+
+    private static HealthReport report() {
+        HealthReport report = Samples.degradedHealth("an alarm");
+        return new HealthReport(
+                report.cluster(),
+                List.of(new MemberHealth(
+                        M1, "m1", null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null)),
+                report.node(),
+                null,
+                null,
+                List.of(
+                        new CheckView(
+                                "disk-space", CheckState.WARNING, "message", null, null, "percent", "rationale", null),
+                        new CheckView(
+                                PendingRestart.CHECK_ID,
+                                CheckState.WARNING,
+                                "message",
+                                1.0,
+                                null,
+                                "count",
+                                "rationale",
+                                null)),
+                List.of());
+    }
+
+    private static CachedDisruption disruption(String since) {
+        Disruption record = Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, since);
+        return new CachedDisruption(
+                new CachedDisruption.State.Present(new DisruptionRecord.StoredDisruption(record, 1, 1)),
+                Duration.ofSeconds(1),
+                Optional.empty());
+    }
+
+    private static OperationEvent finishedEvent() {
+        return new OperationEvent(
+                1,
+                "now",
+                10,
+                Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""),
+                null);
+    }
+
+    private static EtcdMetrics etcdMetrics(OptionalDouble proposalsFailed) {
+        return new EtcdMetrics(
+                0,
+                HISTOGRAM,
+                HISTOGRAM,
+                2,
+                OptionalDouble.empty(),
+                OptionalDouble.empty(),
+                OptionalDouble.of(1),
+                OptionalDouble.of(0),
+                proposalsFailed,
+                false);
+    }
+
+    private static CertificateInfo certificate(boolean trustAnchor, long expirySeconds) {
+        return new CertificateInfo(
+                "CN=test", trustAnchor, Instant.EPOCH, Instant.ofEpochSecond(expirySeconds), List.of(), true, true);
+    }
+
+    private static NodeMeasurements measurements(List<EtcdMetrics> etcdMetrics, long quota) {
+        CertificateInfo certificate = certificate(false, 1_800_000_000);
+        return new NodeMeasurements(
+                etcdMetrics,
+                Optional.empty(),
+                OptionalLong.of(quota),
+                false,
+                DatabaseHistory.EMPTY,
+                List.of(
+                        new DiskSpace(Path.of("/var/lib/etcd"), 100, 60, Optional.empty()),
+                        new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle"))),
+                List.of(
+                        new CertificateFile(Path.of("/pki/client.pem"), List.of(certificate), Optional.empty()),
+                        new CertificateFile(Path.of("/pki/missing.pem"), List.of(), Optional.of("no such file"))),
+                Optional.empty(),
+                0);
+    }
+}

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.api.watchdog;
+
+import org.jspecify.annotations.NullMarked;

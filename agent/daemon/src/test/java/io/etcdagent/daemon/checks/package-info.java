@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.checks;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.cluster;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.coordination;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,395 @@
+package io.etcdagent.daemon.decision.advice;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Data;
+import io.etcdagent.daemon.decision.assessment.Assessment.Host;
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
+import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.DataContents;
+import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
+import io.etcdagent.daemon.decision.gates.ClearAlarmGates;
+import io.etcdagent.daemon.decision.gates.DataVerdict;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.JoinGates;
+import io.etcdagent.daemon.decision.gates.RebuildGates;
+import io.etcdagent.daemon.decision.gates.RecoverGates;
+import io.etcdagent.daemon.decision.gates.RemovalGates;
+import io.etcdagent.daemon.decision.gates.StopGates;
+import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RepairAction;
+import java.time.Duration;
+import java.util.EnumSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** Plans for every consistent assessment of m1, and evaluates the real gates of each suggested command (S11). */
+final class RepairPlannerTest {
+
+    private static final String CTL = "etcd-agentctl ";
+    private static final ClusterId REBUILT = new ClusterId(7);
+    private static final ManualCommands COMMANDS = ClusterFixture.MANUAL_COMMANDS;
+    private static final Host HOST = new Host(
+            new NodeIdentity("m1", "1", COMMANDS.unit(), "systemd", COMMANDS),
+            Optional.empty(),
+            Optional.of(new RebuildSource(Optional.empty(), 9)));
+
+    private enum Peers {
+        HEALTHY,
+        ONE_DEAD,
+        ONE_ABSENT,
+        ONE_ROLLED_BACK,
+        ALL_DEAD,
+        ALL_UNREACHABLE,
+        LEARNER,
+        UNSTARTED
+    }
+
+    private enum Incident {
+        NONE,
+        NOSPACE,
+        CORRUPT,
+        LOST_WRITES,
+        OTHER_RECORD,
+        OTHER_CLUSTER
+    }
+
+    private record World(
+            int size, Peers peers, Incident incident, Membership membership, Data data, ProcessState process) {
+
+        boolean isListed() {
+            return membership == Membership.LISTED || membership == Membership.AMBIGUOUS;
+        }
+
+        ClusterFixture fixture() {
+            ClusterFixture fixture = ClusterFixture.withLeader(size, Math.min(2, size));
+            if (process != ProcessState.SERVING) {
+                fixture.unreachable(1, process == ProcessState.RUNNING ? Liveness.ALIVE : Liveness.DEAD);
+            }
+            if (membership == Membership.UNSTARTED) {
+                fixture.unstarted(1, true);
+            } else if (!isListed()) {
+                fixture.removed(1);
+            } else if (data == Data.ROLLED_BACK) {
+                fixture.rolledBack(1);
+            }
+            switch (peers) {
+                case HEALTHY -> {}
+                case ONE_DEAD -> fixture.unreachable(size);
+                case ONE_ABSENT -> fixture.absent(size);
+                case ONE_ROLLED_BACK -> fixture.rolledBack(size);
+                case ALL_DEAD -> IntStream.rangeClosed(2, size).forEach(fixture::unreachable);
+                case ALL_UNREACHABLE -> IntStream.rangeClosed(2, size).forEach(fixture::absent);
+                case LEARNER -> fixture.learner(9);
+                case UNSTARTED -> fixture.unstarted(9, true);
+            }
+            switch (incident) {
+                case NONE -> {}
+                case NOSPACE, CORRUPT -> fixture.alarm(0, incident.name());
+                case LOST_WRITES -> fixture.lostWrites("Writes were lost.");
+                case OTHER_RECORD -> fixture.record(new RecordState.OwnedByOther("stopped", "m2"));
+                case OTHER_CLUSTER ->
+                    fixture.unreachable(size, Liveness.ALIVE)
+                            .otherCluster(size, rebuilt().members().orElseThrow());
+            }
+            ClusterView view = fixture.cluster();
+            if (view.servingVoters().size() < view.members().orElseThrow().quorum()) {
+                IntStream.rangeClosed(isListed() ? 1 : 2, size).forEach(fixture::readFails);
+                fixture.listAge(Duration.ofMinutes(1));
+            }
+            return fixture.unit(unit());
+        }
+
+        /** Returns the cluster that the last member has rebuilt. */
+        ClusterView rebuilt() {
+            ClusterFixture fixture = ClusterFixture.withLeader(size, size).inCluster(size, REBUILT);
+            IntStream.range(1, size).forEach(fixture::removed);
+            ClusterView view = fixture.cluster();
+            return view.toBuilder()
+                    .members(view.members().map(list -> new MemberList(REBUILT, list.members())))
+                    .build();
+        }
+
+        private Optional<UnitState> unit() {
+            return switch (process) {
+                case SERVING, RUNNING -> Optional.of(ClusterFixture.unit(ActiveState.ACTIVE, Optional.of("run")));
+                case DOWN -> Optional.of(ClusterFixture.unit(ActiveState.FAILED, Optional.empty()));
+                case CRASH_LOOP ->
+                    Optional.of(new UnitState(
+                            ActiveState.ACTIVATING,
+                            "auto-restart",
+                            Optional.empty(),
+                            Optional.empty(),
+                            0,
+                            "exit-code",
+                            2,
+                            3));
+                case UNKNOWN -> Optional.empty();
+            };
+        }
+
+        boolean isConsistent() {
+            if (size == 1
+                    && (peers != Peers.HEALTHY || !isListed() || incident.compareTo(Incident.OTHER_RECORD) >= 0)) {
+                return false;
+            }
+            ClusterView view = fixture().cluster();
+            if (process == ProcessState.SERVING) {
+                return view.localMember().filter(view::isServing).isPresent()
+                        && EnumSet.of(Data.USABLE, Data.ABSENT, Data.ROLLED_BACK, Data.UNKNOWN)
+                                .contains(data);
+            }
+            return membership != Membership.UNKNOWN || view.quorum() != Quorum.SERVING;
+        }
+    }
+
+    private final Set<RepairAction> actions = EnumSet.noneOf(RepairAction.class);
+
+    /** One example of each kind of violation. */
+    private final Map<String, String> violations = new TreeMap<>();
+
+    @Test
+    void plan_threeMembersWithoutIncident_isAcceptedOrAsksForConsent() {
+        enumerate(3, Incident.NONE);
+
+        assertEquals(Map.of(), violations);
+        assertTrue(actions.containsAll(List.of(RepairAction.START, RepairAction.RECOVER, RepairAction.JOIN)));
+    }
+
+    @Test
+    @Tag("long")
+    void plan_anyAssessment_isAcceptedOrAsksForConsent() {
+        IntStream.of(1, 2, 3, 5)
+                .forEach(size -> Stream.of(Incident.values()).forEach(incident -> enumerate(size, incident)));
+
+        assertEquals(Map.of(), violations);
+        // A changed peer URL needs etcd's settings; AdviceSimulationTest covers it.
+        assertEquals(EnumSet.complementOf(EnumSet.of(RepairAction.UPDATE_PEER_URL)), actions);
+    }
+
+    private void enumerate(int size, Incident incident) {
+        for (Peers peers : Peers.values()) {
+            for (Membership membership : Membership.values()) {
+                for (Data data : Data.values()) {
+                    Stream.of(ProcessState.values())
+                            .map(process -> new World(size, peers, incident, membership, data, process))
+                            .filter(World::isConsistent)
+                            .forEach(this::check);
+                }
+            }
+        }
+    }
+
+    private void check(World world) {
+        ClusterView cluster = world.fixture().cluster();
+        ClusterView target = cluster.successor().isPresent() ? world.rebuilt() : cluster;
+        Optional<Disruption> record = Optional.of(new Disruption(
+                        "op",
+                        OperationKind.STOP,
+                        ClusterFixture.CLUSTER_ID.hex(),
+                        ClusterFixture.id(2).hex(),
+                        "m2",
+                        "m2",
+                        Phase.HOOK,
+                        "",
+                        "",
+                        ""))
+                .filter(ignored -> world.incident() == Incident.OTHER_RECORD);
+        Map<String, List<GateView>> gatesByCommand = new HashMap<>();
+        for (Level level : Level.values()) {
+            // Only the comparison of a stopped or foreign member with a serving cluster is certain.
+            if (level == Level.CERTAIN
+                    && (target.quorum() != Quorum.SERVING || world.process() == ProcessState.SERVING)) {
+                continue;
+            }
+            for (Intent intent : Intent.values()) {
+                Assessment state = new Assessment(
+                        HOST,
+                        cluster,
+                        target,
+                        target.find(ClusterFixture.id(1)),
+                        world.membership(),
+                        world.data(),
+                        new UniqueWrites(level, ""),
+                        world.process(),
+                        intent,
+                        true,
+                        Optional.empty(),
+                        record,
+                        List.of(),
+                        "",
+                        Optional.empty());
+                Plan plan = RepairPlanner.plan(state);
+                actions.add(plan.action());
+                findViolation(world, state, plan, gatesByCommand)
+                        .ifPresent(violation ->
+                                violations.putIfAbsent(violation, world + " " + level + " " + intent + "\n"));
+            }
+        }
+    }
+
+    private static Optional<String> findViolation(
+            World world, Assessment state, Plan plan, Map<String, List<GateView>> gatesByCommand) {
+        if (plan.steps().isEmpty()) {
+            boolean healthy = world.process() == ProcessState.SERVING
+                    && world.peers() == Peers.HEALTHY
+                    && world.incident() == Incident.NONE
+                    && !state.needsNewData();
+            return healthy ? Optional.empty() : Optional.of("no row applies");
+        }
+        if (plan.steps().stream().skip(1).anyMatch(step -> step.condition() == null)) {
+            return Optional.of(plan.action() + " has an unconditional alternative");
+        }
+        NextStep step = plan.steps().get(0);
+        String line = String.valueOf(step.command());
+        if (step.target() != null || !line.startsWith(CTL)) {
+            return Optional.empty();
+        }
+        String command = line.split(" ", 3)[1];
+        if (command.equals("start")
+                && (state.needsNewData()
+                        || (world.incident() == Incident.LOST_WRITES
+                                && state.quorum() == Quorum.SERVING
+                                && world.isListed())
+                        || state.cluster().successor().isPresent()
+                        || state.uniqueWrites().level() == Level.CERTAIN)) {
+            return Optional.of("a harmful start is suggested");
+        }
+        if (!isAdmitted(command, state.intent())) {
+            return Optional.of(command + " is not admitted");
+        }
+        boolean asks = (command.equals("recover") || command.equals("join"))
+                && !new DataVerdict(state.uniqueWrites(), DataVerdict.findDoubt(state)).isRedundant();
+        if (asks && step.condition() != Condition.LOSS_ACCEPTED && step.condition() != Condition.OTHER) {
+            return Optional.of(command + " asks for a consent that the plan does not announce");
+        }
+        return GateView.rootCauses(Gate.failed(
+                        gatesByCommand.computeIfAbsent(command, key -> gatesOf(key, world, state.target()))))
+                .stream()
+                .findFirst()
+                .map(gate -> command + " fails " + gate.name());
+    }
+
+    private static boolean isAdmitted(String command, Intent intent) {
+        return switch (command) {
+            case "stop", "alarms", "remove" -> intent == Intent.NONE;
+            case "start" -> intent == Intent.NONE || intent == Intent.KEEP_STOPPED;
+            default -> intent != Intent.OPERATING || command.equals("status");
+        };
+    }
+
+    /** Evaluates the gates other than the consent, on a host with enough space and a usable binary. */
+    private static List<GateView> gatesOf(String command, World world, ClusterView target) {
+        ClusterFixture fixture = world.fixture();
+        RecoverGates.RecoverContext host = fixture.recoverContext();
+        return switch (command) {
+            case "status", "members", "backup", "start" -> List.of();
+            case "recover" -> Gate.check(RecoverGates.GATES, host, Set.of());
+            case "stop" -> Gate.check(StopGates.GATES, fixture.stopContext(), Set.of());
+            case "leave" ->
+                Gate.check(
+                        RemovalGates.LEAVE,
+                        new RemovalGates.RemovalContext(target, "m1", host.lock(), host.record(), COMMANDS.unit()),
+                        Set.of());
+            case "alarms" ->
+                ClearAlarmGates.check(
+                        new ClearAlarmGates.NospaceContext(target, Optional.of(List.of()), host.record()));
+            case "join" -> joinGates(world, host, target);
+            case "rebuild" -> rebuildGates(world, host);
+            case "accept-rollback" ->
+                target.quorum() == Quorum.SERVING && target.alarms().isEmpty() && !target.isSplit()
+                        ? List.of()
+                        : List.of(GateView.fail(GateId.CLUSTER_REACHABLE, "The acceptance cannot be written."));
+            default -> throw new AssertionError("no gates are known for " + command);
+        };
+    }
+
+    private static List<GateView> joinGates(World world, RecoverGates.RecoverContext host, ClusterView target) {
+        LocalData data = world.data() == Data.ABSENT
+                ? LocalData.NONE
+                : new LocalData(
+                        LocalData.State.PRESENT, Optional.of(new ClusterId(8)), Optional.of(ClusterFixture.id(8)));
+        JoinGates.HostState state = new JoinGates.HostState(
+                host.observation(),
+                host.configuredMember().orElseThrow(),
+                host.joinSupport(),
+                new DataContents(data, Optional.empty(), Optional.empty()),
+                COMMANDS);
+        // The join attributes this host's ports to the local etcd rather than to the listed member.
+        ClusterView joined = target.toBuilder()
+                .observations(target.observations().stream()
+                        .map(probe -> probe.member().id().equals(ClusterFixture.id(1))
+                                ? probe.withLiveness(Liveness.DEAD)
+                                : probe)
+                        .toList())
+                .build();
+        return JoinGates.check(
+                new JoinGates.JoinContext(
+                        state, joined, Optional.empty(), host.record(), Optional.empty(), List.of(), host.data()),
+                Optional.empty(),
+                Set.of());
+    }
+
+    private static List<GateView> rebuildGates(World world, RecoverGates.RecoverContext host) {
+        List<RebuildGates.Peer> peers = host.observation().cluster().observations().stream()
+                .filter(probe -> !probe.member().id().equals(ClusterFixture.id(1)))
+                .map(probe -> new RebuildGates.Peer(
+                        "peer",
+                        "peer",
+                        !probe.member().learner(),
+                        probe.liveness(),
+                        OptionalLong.empty(),
+                        OptionalLong.empty()))
+                .toList();
+        return Gate.check(
+                RebuildGates.GATES,
+                new RebuildGates.RebuildContext(
+                        host.observation(),
+                        Map.of(),
+                        peers,
+                        host.observation()
+                                .cluster()
+                                .members()
+                                .map(MemberList::quorum)
+                                .orElse(1),
+                        new RebuildGates.LocalState(world.process() == ProcessState.RUNNING, OptionalLong.of(9)),
+                        new RebuildGates.DataSource("db", 9, 9, List.of(), Optional.empty()),
+                        new RebuildGates.Lag(OptionalLong.of(9), 9),
+                        new RebuildGates.WalState.Backlog(0),
+                        Optional.empty(),
+                        COMMANDS),
+                Set.of());
+    }
+}

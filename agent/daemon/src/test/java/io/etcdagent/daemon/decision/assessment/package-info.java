@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.decision.assessment;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,174 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.testing.ClusterFixture.CLUSTER_ID;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.daemon.decision.assessment.DataContents;
+import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
+import io.etcdagent.daemon.decision.gates.JoinGates.JoinContext;
+import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
+import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** By default, the new host m9 has no data and joins the healthy members m1 to m3. */
+final class JoinGatesTest {
+
+    private static final UnitState RUNNING = ClusterFixture.unit(UnitState.ActiveState.ACTIVE, Optional.of("run-1"));
+    private static final UnitState STOPPED = ClusterFixture.unit(UnitState.ActiveState.INACTIVE, Optional.empty());
+
+    private static final ClusterId OTHER_CLUSTER = new ClusterId(7);
+
+    private ClusterFixture cluster = ClusterFixture.of(3);
+    private UnitState unit = STOPPED;
+    private String name = "m9";
+    private URI url = peerUrl(9);
+    private Optional<String> replace = Optional.empty();
+    private DataContents data = new DataContents(LocalData.NONE, Optional.empty(), Optional.empty());
+    private ClusterFixture own = ClusterFixture.of(3).noMemberList();
+
+    @Test
+    void check_voterDown_passesOnlyIfItIsReplaced() {
+        cluster.unreachable(3, Liveness.DEAD);
+        assertFailed(GateId.OTHERS_HEALTHY);
+        replace = Optional.of("m2");
+        assertFailed(GateId.OTHERS_HEALTHY);
+        replace = Optional.of(id(3).hex());
+        assertFailed();
+    }
+
+    @Test
+    void check_replacedVoterNotProvablyDead_fails() {
+        replace = Optional.of("m3");
+        cluster.unreachable(3, Liveness.UNKNOWN);
+        assertFailed(GateId.HOST_LOST);
+        cluster.unreachable(3, Liveness.ALIVE);
+        assertFailed(GateId.MEMBER_IDENTIFIED);
+    }
+
+    @Test
+    void check_liveMemberReplaced_mayReuseNameButNotPeerUrl() {
+        name = "m3";
+        assertFailed(GateId.UNIQUE_MEMBER);
+        replace = Optional.of("m3");
+        assertFailed();
+        url = peerUrl(3);
+        assertFailed(GateId.UNIQUE_MEMBER);
+    }
+
+    @Test
+    void check_unstartedLearner_isReplacedOnlyIfItHasThisPeerUrl() {
+        cluster.unstarted(4, true);
+        assertFailed(GateId.NO_LEARNER_JOINING);
+        url = peerUrl(4);
+        assertFailed();
+    }
+
+    @Test
+    void check_defaultNameOrLoopbackOnlyPeers_fails() {
+        name = "default";
+        assertFailed(GateId.UNIQUE_MEMBER);
+        name = "m9";
+        url = URI.create("http://10.0.0.9:2380");
+        assertFailed(GateId.UNIQUE_MEMBER);
+    }
+
+    @Test
+    void check_learnersUnsupported_passesOnlyForFormerMember() {
+        cluster.version(2, "3.3.27");
+        assertFailed(GateId.CAN_ADD_LEARNER);
+        own.otherCluster(2, cluster.cluster().members().orElseThrow());
+        assertFailed();
+    }
+
+    @Test
+    void check_ownEntry_isReplacedUnlessItIsAliveElsewhere() {
+        name = "m3";
+        url = peerUrl(3);
+        assertFailed(GateId.UNIQUE_MEMBER);
+        cluster.unreachable(3, Liveness.ALIVE);
+        assertFailed(GateId.MEMBER_IDENTIFIED);
+        cluster.unreachable(3, Liveness.DEAD);
+        assertFailed();
+    }
+
+    @Test
+    void check_runningMemberOfOtherCluster_passesOnlyForDetectedCluster() {
+        data = dataOf(OTHER_CLUSTER);
+        assertFailed();
+        unit = RUNNING;
+        assertFailed(GateId.NOT_A_MEMBER);
+        own.otherCluster(2, cluster.cluster().members().orElseThrow());
+        assertFailed();
+    }
+
+    @Test
+    void check_runningListedMember_fails() {
+        unit = RUNNING;
+        data = dataOf(CLUSTER_ID);
+        own = ClusterFixture.of(3);
+        assertFailed(GateId.NOT_A_MEMBER);
+        own.unreachable(1, Liveness.ALIVE);
+        assertFailed(GateId.NOT_A_MEMBER);
+    }
+
+    @Test
+    void check_runningWithoutData_passesOnlyInRestartLoop() {
+        unit = RUNNING;
+        assertFailed(GateId.NOT_A_MEMBER);
+        unit = new UnitState(
+                UnitState.ActiveState.ACTIVATING,
+                "auto-restart",
+                Optional.empty(),
+                Optional.empty(),
+                0,
+                "exit-code",
+                1,
+                3);
+        assertFailed();
+    }
+
+    private static DataContents dataOf(ClusterId clusterId) {
+        return new DataContents(
+                new LocalData(LocalData.State.PRESENT, Optional.of(clusterId), Optional.of(id(1))),
+                Optional.empty(),
+                Optional.empty());
+    }
+
+    private void assertFailed(GateId... expected) {
+        HostState host = new HostState(
+                own.unit(Optional.of(unit)).observation(),
+                ClusterFixture.configured(name, Optional.empty(), url),
+                new JoinSupport.Supported(Path.of("/usr/bin/etcd")),
+                data,
+                ClusterFixture.MANUAL_COMMANDS);
+        JoinContext context = new JoinContext(
+                host,
+                cluster.cluster(),
+                replace,
+                new RecordState.None(),
+                Optional.empty(),
+                List.of(),
+                new DataState.Movable(List.of(), 2, 1, 0, 0));
+        assertEquals(
+                Stream.of(expected).map(GateId::wireName).toList(),
+                Gate.failed(JoinGates.check(context, Optional.empty(), Set.of())).stream()
+                        .map(GateView::name)
+                        .toList());
+    }
+}

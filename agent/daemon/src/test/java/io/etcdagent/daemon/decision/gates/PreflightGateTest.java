@@ -1,0 +1,39 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+final class PreflightGateTest {
+
+    @ParameterizedTest
+    @CsvSource({
+        "NOT_CHECKED IGNORED_SETTINGS, true, true, true",
+        "SETTINGS_REJECTED, false, true, true",
+        "INVALID_CERTIFICATE NOT_CHECKED, false, true, true",
+        "INVALID_CERTIFICATE NO_DATA, false, false, true",
+        "SETTINGS_REJECTED FORCE_NEW_CLUSTER, false, false, false"
+    })
+    void override_appliesUnlessStartIsUnsafe(String kinds, boolean passes, boolean restarts, boolean recovers) {
+        PreflightReport report = new PreflightReport(Stream.of(kinds.split(" ", -1))
+                .map(kind -> new PreflightFinding(Kind.valueOf(kind), "Problem.", "Remedy"))
+                .toList());
+        Set<GateId> overrides = Set.of(GateId.PREFLIGHT);
+
+        assertEquals(passes, PreflightGate.checkRestart(report, Set.of()).passed());
+        assertEquals(restarts, PreflightGate.checkRestart(report, overrides).passed());
+        assertEquals(restarts, PreflightGate.checkStart(report).passed());
+        assertEquals(
+                recovers,
+                PreflightGate.checkReplacement(report, OperationKind.RECOVER, overrides)
+                        .passed());
+    }
+}

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.discovery;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.etcd.coordination;
+
+import org.jspecify.annotations.NullMarked;

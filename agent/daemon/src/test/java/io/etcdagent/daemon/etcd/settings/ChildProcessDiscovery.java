@@ -1,0 +1,58 @@
+package io.etcdagent.daemon.etcd.settings;
+
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.host.systemd.EnvironmentFile;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** The equivalent of {@link EtcdDiscovery} for an etcd that runs as a child process, configured by an environment file. */
+public final class ChildProcessDiscovery {
+
+    private ChildProcessDiscovery() {}
+
+    /** Discovers the member settings for an etcd that is started without flags in {@code workingDirectory}. */
+    public static EtcdDiscovery.DiscoveryResult discover(Path binary, Path environmentFile, Path workingDirectory) {
+        Map<String, SourcedValue<String>> environment = new HashMap<>();
+        try {
+            EtcdDiscovery.putVariables(environment, environmentFile, EnvironmentFile.read(environmentFile));
+        } catch (IOException e) {
+            return EtcdDiscovery.DiscoveryResult.unknown(
+                    List.of(EtcdDiscovery.unreadable(environmentFile.toString(), environmentFile, e)));
+        }
+        EtcdCommand command = new EtcdCommand(List.of("etcd"), "", environment, false);
+        return EtcdDiscovery.evaluate(
+                binary.toString(), command, Optional.empty(), workingDirectory, Optional.empty(), new ArrayList<>());
+    }
+
+    /** Returns the command and settings of the next start. */
+    public static NextStart nextStart(Path binary, Path environmentFile, Path workingDirectory) throws UnitException {
+        Map<String, SourcedValue<String>> environment = new HashMap<>();
+        try {
+            EtcdDiscovery.putVariables(environment, environmentFile, EnvironmentFile.read(environmentFile));
+        } catch (IOException e) {
+            throw new UnitException(
+                    EtcdDiscovery.unreadable("etcd", environmentFile, e).message(), e);
+        }
+        EtcdCommand command =
+                new EtcdCommand(List.of(binary.toString()), "", environment, EtcdCommand.isScript(binary));
+        List<ConfigProblem> errors = new ArrayList<>();
+        Optional<ConfigFile> configFile = EtcdDiscovery.readConfigFile("etcd", command, workingDirectory, errors);
+        return new NextStart(
+                "etcd",
+                command,
+                EtcdDiscovery.settings(command, workingDirectory, configFile),
+                configFile,
+                Optional.empty(),
+                new NextStart.Sources(List.of(), List.of(environmentFile), configFile),
+                Optional.empty(),
+                false,
+                errors,
+                List.of());
+    }
+}

@@ -1,0 +1,376 @@
+package io.etcdagent.daemon.etcd.settings;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
+import io.etcdagent.systemd.Systemctl;
+import io.etcdagent.systemd.UnitName;
+import io.etcdagent.testkit.TestCertificates;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Uses real files and a fake systemctl that mimics the output of systemd 252. */
+class EtcdDiscoveryTest {
+
+    private static final UnitName ETCD = new UnitName("etcd.service");
+
+    @TempDir
+    private Path directory;
+
+    private EtcdDiscovery discovery(Path proc) {
+        Systemctl systemctl = new Systemctl(directory.resolve("systemctl").toString(), Duration.ofSeconds(30));
+        return new EtcdDiscovery(systemctl, proc, Map.of());
+    }
+
+    private DiscoveryResult discover() {
+        return discovery(Path.of("/proc")).discover(ETCD);
+    }
+
+    private LocalMember member() {
+        return discover().member().orElseThrow();
+    }
+
+    private void writeSystemctl(String script) throws IOException {
+        Path program = Files.writeString(directory.resolve("systemctl"), "#!/bin/sh\n" + script);
+        Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwxr-xr-x"));
+    }
+
+    /** Defines a unit with one optional and one required environment file. */
+    private void writeUnit(String command, long pid, String environment) throws IOException {
+        Files.writeString(directory.resolve("show"), """
+                MainPID=%d
+                ExecStart={ path=/usr/bin/etcd ; argv[]=%s ; ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; \
+                pid=0 ; code=(null) ; status=0/0 }
+                Environment=%s
+                EnvironmentFiles=%s (ignore_errors=yes)
+                EnvironmentFiles=%s (ignore_errors=no)
+                UnsetEnvironment=ETCD_INITIAL_CLUSTER_STATE
+                WorkingDirectory=!%s
+                User=etcd
+                LoadState=loaded
+                """.formatted(
+                pid, command, environment, directory.resolve("default"), directory.resolve("conf.d/*.env"), directory));
+        writeSystemctl("echo \"$@\" >>'" + directory.resolve("calls") + "'; cat '" + directory.resolve("show") + "'\n");
+    }
+
+    private Path writeFile(String name, String text) throws IOException {
+        Path file = directory.resolve(name);
+        Files.createDirectories(file.getParent());
+        return Files.writeString(file, text);
+    }
+
+    @Test
+    void discover_stoppedDebianUnit_readsSettings() throws Exception {
+        writeUnit("/usr/bin/etcd $DAEMON_ARGS", 0, "DAEMON_ARGS= ETCD_NAME=host1 ETCD_DATA_DIR=/var/lib/etcd/default");
+        Path settings = writeFile("default", """
+                # comment
+                ETCD_LISTEN_CLIENT_URLS="http://127.0.0.1:2379"
+                ETCD_ADVERTISE_CLIENT_URLS="http://127.0.0.1:2379"
+                DAEMON_ARGS="--heartbeat-interval 50 --name=flagged"
+                """);
+
+        LocalMember member = member();
+
+        assertEquals(
+                Optional.of(URI.create("http://127.0.0.1:2379")),
+                member.endpoint().map(SourcedValue::value));
+        assertEquals(
+                "ETCD_ADVERTISE_CLIENT_URLS in " + settings,
+                member.endpoint().orElseThrow().source());
+        assertEquals("flagged", member.settings().name().value());
+        assertEquals(
+                "ETCD_DATA_DIR in Environment= of etcd.service",
+                member.settings().dataDirectory().source());
+        assertEquals(Optional.of("etcd"), discover().unitUser());
+    }
+
+    private void assertWarned(String expected) {
+        List<ConfigProblem> problems = discover().problems();
+        assertTrue(problems.stream().anyMatch(problem -> problem.describe().contains(expected)), problems.toString());
+    }
+
+    @Test
+    void discover_proxyUnit_findsNoMember() throws Exception {
+        writeUnit("/usr/bin/etcd gateway start --endpoints=10.0.0.2:2379", 0, "ETCD_NAME=m1");
+
+        assertEquals(Optional.empty(), discover().member());
+        assertTrue(discover().problems().get(0).message().contains("runs etcd's gateway, not a member"));
+    }
+
+    @Test
+    void discover_scriptNamedEtcd_warns() throws Exception {
+        Path script = writeFile("bin/etcd", "#!/bin/sh\nexec /usr/bin/etcd --name epsilon\n");
+        writeUnit(script + " --name=other", 0, "");
+
+        assertWarned("ExecStart of etcd.service runs " + script + ", so the agent cannot see etcd's flags");
+    }
+
+    @Test
+    void discover_configFile_usesLastKeyAndIgnoresMisplacedTls() throws Exception {
+        writeUnit("/usr/bin/etcd --config-file etcd.yaml", 0, "");
+        writeFile("etcd.yaml", """
+                advertise-client-urls: http://10.9.0.1:2379
+                advertise-client-urls: http://10.9.0.2:2379
+                listen-client-urls: http://10.9.0.2:2379
+                cert-file: server.pem
+                """);
+
+        assertEquals(
+                Optional.of(URI.create("http://10.9.0.2:2379")),
+                member().endpoint().map(SourcedValue::value));
+        assertEquals(
+                List.of("cert-file"),
+                discovery(Path.of("/proc"))
+                        .readNextStart(ETCD)
+                        .configFile()
+                        .orElseThrow()
+                        .misplacedKeys());
+        assertEquals(Optional.empty(), member().serverCertificate());
+    }
+
+    @Test
+    void discover_runsSystemctlOnce() throws Exception {
+        writeUnit("/usr/bin/etcd", 0, "");
+
+        discover();
+
+        assertEquals(1, Files.readAllLines(directory.resolve("calls")).size());
+    }
+
+    @Test
+    void discover_laterEnvironmentFiles_takePrecedence() throws Exception {
+        writeUnit("/usr/bin/etcd", 0, "ETCD_NAME=unit \"ETCD_DATA_DIR=/a b\" ETCD_INITIAL_CLUSTER_STATE=existing");
+        writeFile("default", "ETCD_NAME=default\n");
+        writeFile("conf.d/20.env", "ETCD_NAME=last\n");
+        writeFile("conf.d/10.env", "ETCD_NAME=first\n");
+        writeFile("conf.d/30.txt", "ETCD_NAME=none\n");
+
+        assertEquals("last", member().settings().name().value());
+        assertEquals(
+                "ETCD_NAME in " + directory.resolve("conf.d/20.env"),
+                member().settings().name().source());
+        assertEquals(Path.of("/a b"), member().settings().dataDirectory().value());
+        assertEquals(
+                Optional.of(new SourcedValue<>("new", "etcd's default")),
+                member().settings().get("initial-cluster-state"));
+    }
+
+    @Test
+    void discover_configFile_replacesFlagsAndVariables() throws Exception {
+        writeUnit("/usr/bin/etcd --config-file etcd.yaml --name flagged", 0, "ETCD_DATA_DIR=/ignored");
+        writeFile("etcd.yaml", """
+                name: yaml1
+                listen-client-urls: https://10.9.0.1:2379,https://127.0.0.1:2379
+                advertise-client-urls: https://10.9.0.1:2379
+                initial-advertise-peer-urls: https://10.9.0.1:2380
+                initial-cluster-state: 'existing'
+                snapshot-count: 5000
+                log-outputs: [stderr, /var/log/etcd.log]
+                client-transport-security:
+                  cert-file: server.pem
+                  key-file: server-key.pem
+                  client-cert-auth: true
+                  trusted-ca-file: /pki/ca.pem
+                peer-transport-security:
+                  trusted-ca-file: /pki/peer-ca.pem
+                """);
+
+        LocalMember member = member();
+
+        assertEquals("yaml1", member.settings().name().value());
+        assertEquals("name in etcd.yaml", member.settings().name().source());
+        assertEquals(
+                directory.resolve("yaml1.etcd"),
+                member.settings().dataDirectory().value());
+        assertEquals(Optional.of(Path.of("/pki/ca.pem")), member.ca().map(SourcedValue::value));
+        assertEquals(
+                Optional.of(directory.resolve("server.pem")),
+                member.certificate().map(SourcedValue::value));
+        assertEquals(
+                Optional.of(new SourcedValue<>("existing", "initial-cluster-state in etcd.yaml")),
+                member.settings().get("initial-cluster-state"));
+        assertEquals(Optional.of(Path.of("/var/log/etcd.log")), member.logFile());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"password: \"secret", "password: *secret", "password: secret: x", "password: !secret x"})
+    void discover_malformedConfigFile_doesNotQuoteContent(String line) throws Exception {
+        writeUnit("/usr/bin/etcd --config-file=etcd.yaml", 0, "");
+        writeFile("etcd.yaml", "name: m1\n" + line);
+
+        String message = discover().problems().get(0).message();
+
+        assertTrue(message.endsWith("is not valid YAML (line 2)"), message);
+    }
+
+    @Test
+    void discover_malformedConfigFile_isBlocking() throws Exception {
+        writeUnit("/usr/bin/etcd --config-file=etcd.yaml", 0, "");
+        writeFile("etcd.yaml", "name: [\n  }");
+
+        ConfigProblem problem = discover().problems().get(0);
+
+        assertTrue(problem.blocking());
+        assertTrue(problem.message().contains("etcd.yaml is not valid YAML"), problem.message());
+        assertEquals(1, problem.describe().lines().count(), problem.describe());
+    }
+
+    @Test
+    void discover_choosesEndpointCoveredByCertificate() throws Exception {
+        TestCertificates authority = TestCertificates.create(directory.resolve("pki"));
+        IssuedCertificate server = authority.issue("node1", List.of("IP:127.0.0.1", "DNS:localhost"));
+        writeUnit("/usr/bin/etcd", 0, "");
+        writeFile("default", """
+                ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379
+                ETCD_ADVERTISE_CLIENT_URLS=https://127.9.9.9:2379
+                ETCD_CERT_FILE=%s
+                ETCD_KEY_FILE=%s
+                ETCD_TRUSTED_CA_FILE=%s
+                """.formatted(server.certificate(), server.key(), authority.ca()));
+
+        assertEquals(
+                Optional.of(URI.create("https://127.0.0.1:2379")),
+                member().endpoint().map(SourcedValue::value));
+        assertEquals(
+                List.of("127.0.0.1", "localhost"),
+                member().serverCertificate().orElseThrow().first().orElseThrow().hosts().stream()
+                        .sorted()
+                        .toList());
+    }
+
+    /** Runs the discovery with a fake etcd process. If {@code variables} is empty, its environment is unreadable. */
+    private DiscoveryResult discoverRunning(List<String> argv, Optional<String> variables) throws IOException {
+        writeFile("proc/42/cmdline", String.join("\0", argv) + "\0");
+        if (variables.isPresent()) {
+            writeFile("proc/42/environ", variables.get());
+        }
+        return discovery(directory.resolve("proc")).discover(ETCD);
+    }
+
+    @Test
+    void discover_runningProcess_takesPrecedence() throws Exception {
+        writeUnit("/usr/bin/etcd", 42, "");
+        Path settings = writeFile("default", "ETCD_NAME=later\nETCD_DATA_DIR=/data\nETCD_MAX_WALS=x\n");
+        Path unreadable = writeFile("conf.d/1.env", "ETCD_NAME=\"a\n");
+
+        DiscoveryResult result =
+                discoverRunning(List.of("/usr/bin/etcd", "--data-dir=/data"), Optional.of("ETCD_NAME=now\0PATH=/\0"));
+
+        EtcdSettings etcd = result.member().orElseThrow().settings();
+        assertEquals(new SourcedValue<>("now", "ETCD_NAME of the running process of etcd.service"), etcd.name());
+        assertEquals(new SourcedValue<>(Path.of("/data"), "ETCD_DATA_DIR in " + settings), etcd.dataDirectory());
+        assertTrue(result.problems()
+                .get(0)
+                .message()
+                .startsWith("Cannot read the settings of etcd.service from " + unreadable));
+        assertTrue(result.problems().toString().contains("name is 'now' and will be 'later'"));
+        assertTrue(result.problems().stream().noneMatch(ConfigProblem::blocking), result.problems()::toString);
+    }
+
+    @Test
+    void discover_runningBehindScript_readsProcessSettings() throws Exception {
+        writeUnit(writeFile("bin/etcd", "#!/bin/sh\nexec /usr/bin/etcd\n").toString(), 42, "");
+
+        DiscoveryResult result = discoverRunning(
+                List.of("/usr/bin/etcd", "--advertise-client-urls=http://10.0.0.1:2379"),
+                Optional.of("ETCD_NAME=epsilon\0ETCD_LISTEN_CLIENT_URLS=http://10.0.0.1:2379\0"));
+
+        LocalMember member = result.member().orElseThrow();
+        assertEquals("epsilon", member.settings().name().value());
+        assertEquals(
+                Optional.of(URI.create("http://10.0.0.1:2379")),
+                member.endpoint().map(SourcedValue::value));
+        assertEquals(List.of(), result.problems());
+    }
+
+    @Test
+    void discover_unreadableProcessEnvironment_usesFiles() throws Exception {
+        writeUnit("/usr/bin/etcd", 42, "");
+        Path settings = writeFile("default", "ETCD_NAME=node1\n");
+
+        DiscoveryResult result = discoverRunning(List.of("/usr/bin/etcd"), Optional.empty());
+
+        assertEquals(
+                new SourcedValue<>("node1", "ETCD_NAME in " + settings),
+                result.member().orElseThrow().settings().name());
+        assertEquals(List.of(), result.problems());
+        assertTrue(result.running());
+    }
+
+    @Test
+    void discover_mainProcessIsNotEtcd_usesUnit() throws Exception {
+        writeUnit("/usr/bin/etcd --name=a", ProcessHandle.current().pid(), "");
+
+        assertEquals("a", member().settings().name().value());
+    }
+
+    @Test
+    void discover_missingUnit_isBlocking() throws Exception {
+        writeSystemctl("printf 'MainPID=0\\nLoadState=not-found\\n'\n");
+
+        DiscoveryResult result = discover();
+
+        assertEquals(Optional.empty(), result.member());
+        assertTrue(result.problems().get(0).blocking());
+        assertTrue(
+                result.problems().get(0).describe().startsWith("etcd.service does not exist or has no ExecStart="),
+                result.problems().toString());
+        assertTrue(result.problems().get(0).describe().contains("ETCD_AGENT_UNIT"));
+    }
+
+    @Test
+    void discover_systemdUnavailable_reportsProblem() throws Exception {
+        writeSystemctl("echo 'System has not been booted with systemd as init system' >&2; exit 1\n");
+
+        DiscoveryResult result = discover();
+
+        assertEquals(Optional.empty(), result.member());
+        assertTrue(
+                result.problems().get(0).describe().contains("systemd is not running"),
+                result.problems().toString());
+    }
+
+    @Test
+    void discover_childProcess_readsEnvironmentFile() throws Exception {
+        Path settings = writeFile("etcd.env", """
+                ETCD_NAME=child1
+                ETCD_DATA_DIR=data
+                ETCD_LISTEN_CLIENT_URLS=http://127.1.2.3:2379
+                ETCD_ADVERTISE_CLIENT_URLS=http://127.1.2.3:2379
+                """);
+
+        LocalMember member = ChildProcessDiscovery.discover(Path.of("/opt/bin/run-etcd"), settings, directory)
+                .member()
+                .orElseThrow();
+
+        assertEquals(
+                Optional.of(URI.create("http://127.1.2.3:2379")),
+                member.endpoint().map(SourcedValue::value));
+        assertEquals(
+                directory.resolve("data"), member.settings().dataDirectory().value());
+        assertEquals("ETCD_NAME in " + settings, member.settings().name().source());
+    }
+
+    @Test
+    void discover_childProcessWithoutFile_reportsProblem() {
+        DiscoveryResult result =
+                ChildProcessDiscovery.discover(Path.of("/bin/etcd"), directory.resolve("none"), directory);
+
+        assertEquals(Optional.empty(), result.member());
+        assertTrue(result.problems().get(0).describe().endsWith("none: no such file"));
+    }
+}

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.etcd.settings;
+
+import org.jspecify.annotations.NullMarked;

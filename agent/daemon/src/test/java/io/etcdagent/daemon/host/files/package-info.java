@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.host.files;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.host.time;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,226 @@
+package io.etcdagent.daemon.observation.resources;
+
+import io.etcdagent.daemon.etcd.client.CertificateFile;
+import io.etcdagent.daemon.etcd.client.CertificateInfo;
+import io.etcdagent.daemon.observation.resources.DatabaseHistory.Sample;
+import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
+import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram.Bucket;
+import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalDouble;
+import java.util.OptionalLong;
+import java.util.function.LongUnaryOperator;
+
+/** Builds the measurements of a node in a healthy three-member cluster. */
+final class NodeFixture {
+
+    static final long MIB = 1L << 20;
+
+    private static final Instant NOW = Instant.parse("2026-11-23T06:00:00Z");
+
+    private final ClusterFixture cluster = ClusterFixture.of(3);
+    private final List<DiskSpace> disks = new ArrayList<>();
+    private final List<CertificateFile> certificates = new ArrayList<>();
+    private final List<EtcdMetrics> metrics = new ArrayList<>();
+    private Histogram fsyncs = histogram(1000, 0);
+    private Histogram commits = histogram(1000, 0);
+    private double leaderChangesBefore = 1;
+    private double leaderChangesNow = 1;
+    private OptionalLong quota = OptionalLong.of(2048 * MIB);
+    private ProcessStats process = new ProcessStats(100, 1024);
+    private Optional<String> failure = Optional.empty();
+    private Duration age = Duration.ofSeconds(10);
+    private boolean measured = true;
+    private boolean singleScrape;
+    private boolean autoCompaction;
+    private DatabaseHistory history = DatabaseHistory.EMPTY.with(new Sample(0, 15 * MIB, 0));
+
+    NodeFixture() {
+        for (int memberNumber = 1; memberNumber <= 3; memberNumber++) {
+            dbSize(memberNumber, 20 * MIB, 15 * MIB);
+        }
+        disk(1000 * MIB, 500 * MIB);
+    }
+
+    /** Sets a member's database size and size in use. */
+    NodeFixture dbSize(int memberNumber, long size, long inUse) {
+        cluster.dbSize(memberNumber, size, inUse);
+        return this;
+    }
+
+    NodeFixture learner(int memberNumber) {
+        cluster.learner(memberNumber);
+        return this;
+    }
+
+    /** Sets the commit index of all members, and the applied index of the given member. */
+    NodeFixture applied(int memberNumber, long committed, long applied) {
+        cluster.committed(committed).applied(memberNumber, applied);
+        return this;
+    }
+
+    NodeFixture disk(long total, long free) {
+        disks.add(new DiskSpace(Path.of("/var/lib/etcd"), total, free, Optional.empty()));
+        return this;
+    }
+
+    NodeFixture unreadableDisk() {
+        disks.add(new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle")));
+        return this;
+    }
+
+    /** Adds a certificate chain, given the remaining validity of each certificate. */
+    NodeFixture certificate(String name, Duration... validities) {
+        return addCertificateFile(name, false, validities);
+    }
+
+    NodeFixture caBundle(String name, Duration... validities) {
+        return addCertificateFile(name, true, validities);
+    }
+
+    private NodeFixture addCertificateFile(String name, boolean isCa, Duration... validities) {
+        List<CertificateInfo> infos = new ArrayList<>();
+        for (Duration validity : validities) {
+            infos.add(new CertificateInfo(
+                    "CN=" + infos.size(), isCa, Instant.EPOCH, NOW.plus(validity), List.of(), true, true));
+        }
+        certificates.add(new CertificateFile(Path.of("/pki", name), infos, Optional.empty()));
+        return this;
+    }
+
+    NodeFixture unreadableCertificate(String name) {
+        Path file = Path.of("/pki", name);
+        certificates.add(new CertificateFile(file, List.of(), Optional.of(file + " does not exist")));
+        return this;
+    }
+
+    /** Sets the number of 2 ms and 200 ms fsyncs in the last five minutes. */
+    NodeFixture fsyncs(long fast, long slow) {
+        fsyncs = histogram(fast, slow);
+        return this;
+    }
+
+    /** Sets the number of 2 ms and 200 ms commits in the last five minutes. */
+    NodeFixture commits(long fast, long slow) {
+        commits = histogram(fast, slow);
+        return this;
+    }
+
+    /** Sets the leader change counter's value an hour ago and now. */
+    NodeFixture leaderChanges(double before, double now) {
+        leaderChangesBefore = before;
+        leaderChangesNow = now;
+        return this;
+    }
+
+    /** Measures the database once a minute. The functions map the minute to the size in use and the compacted revision. */
+    NodeFixture history(int hours, LongUnaryOperator usedBytes, LongUnaryOperator compactRevision) {
+        history = DatabaseHistory.EMPTY;
+        for (long minute = 0; minute <= hours * 60L; minute++) {
+            history = history.with(new Sample(
+                    Duration.ofMinutes(minute).toNanos(),
+                    usedBytes.applyAsLong(minute),
+                    compactRevision.applyAsLong(minute)));
+        }
+        return this;
+    }
+
+    NodeFixture withAutoCompaction() {
+        autoCompaction = true;
+        return this;
+    }
+
+    NodeFixture withoutMetrics() {
+        failure = Optional.of("timed out");
+        quota = OptionalLong.empty();
+        return this;
+    }
+
+    NodeFixture withSingleScrape() {
+        singleScrape = true;
+        return this;
+    }
+
+    NodeFixture quota(long bytes) {
+        quota = OptionalLong.of(bytes);
+        return this;
+    }
+
+    /** Sets the number of open files, out of a limit of 1024. */
+    NodeFixture openFiles(int count) {
+        process = new ProcessStats(count, process.maxOpenFiles());
+        return this;
+    }
+
+    NodeFixture measuredAgo(Duration measurementAge) {
+        age = measurementAge;
+        return this;
+    }
+
+    NodeFixture neverMeasured() {
+        measured = false;
+        return this;
+    }
+
+    CheckView view(Check check) {
+        return checks().stream()
+                .filter(view -> view.id().equals(check.id()))
+                .findFirst()
+                .orElseThrow();
+    }
+
+    List<CheckView> checks() {
+        return checks(Check.thresholds(check -> check.parseThreshold(check.defaultThreshold())));
+    }
+
+    List<CheckView> checks(Map<Check, Double> thresholds) {
+        return new HealthChecks(
+                        thresholds,
+                        cluster.cluster(),
+                        measured ? Optional.of(measurements()) : Optional.empty(),
+                        age,
+                        NOW)
+                .views();
+    }
+
+    private NodeMeasurements measurements() {
+        Duration hour = Duration.ofHours(1);
+        metrics.clear();
+        if (!singleScrape) {
+            metrics.add(metrics(Duration.ZERO, histogram(0, 7), histogram(0, 7), leaderChangesBefore));
+            metrics.add(metrics(hour.minusMinutes(5), histogram(0, 0), histogram(0, 0), leaderChangesNow));
+        }
+        metrics.add(metrics(hour, fsyncs, commits, leaderChangesNow));
+        return new NodeMeasurements(
+                failure.isPresent() ? List.of() : metrics,
+                failure,
+                quota,
+                autoCompaction,
+                history,
+                disks,
+                certificates,
+                Optional.of(process),
+                0);
+    }
+
+    private static EtcdMetrics metrics(Duration timestamp, Histogram fsyncs, Histogram commits, double leaderChanges) {
+        OptionalDouble absent = OptionalDouble.empty();
+        return new EtcdMetrics(
+                timestamp.toNanos(), fsyncs, commits, leaderChanges, absent, absent, absent, absent, absent, false);
+    }
+
+    private static Histogram histogram(long fast, long slow) {
+        return new Histogram(
+                List.of(new Bucket(0.002, fast), new Bucket(0.128, fast), new Bucket(0.256, fast + slow)),
+                fast + slow,
+                0);
+    }
+}

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.observation.resources;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,139 @@
+package io.etcdagent.daemon.operation.rollout;
+
+import static io.etcdagent.daemon.operation.rollout.RolloutFixture.M1;
+import static io.etcdagent.daemon.operation.rollout.RolloutFixture.M2;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+
+final class StallDetectorTest {
+
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration REBOOT_TIMEOUT = Duration.ofMinutes(10);
+
+    private final List<AgentView> agents = new ArrayList<>();
+    private long nanos;
+    private Instant wallClock = Instant.parse("2026-11-23T14:00:00Z");
+    private final StallDetector detector =
+            new StallDetector(REBOOT_TIMEOUT, new FakeTime(() -> nanos, () -> wallClock));
+    private Rollout rollout = RolloutFixture.rollout("r1", 0).withRevision(7);
+
+    private void registerAgent(MemberId member) {
+        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", null));
+    }
+
+    /** Polls for the given duration and returns whether the detector paused the rollout. */
+    private boolean pausesWithin(Duration duration) {
+        for (Duration elapsed = Duration.ZERO; elapsed.compareTo(duration) < 0; elapsed = elapsed.plus(POLL_INTERVAL)) {
+            if (!poll().equals(rollout)) {
+                return true;
+            }
+            nanos += POLL_INTERVAL.toNanos();
+        }
+        return !poll().equals(rollout);
+    }
+
+    private Rollout poll() {
+        return detector.pauseIfStalled(
+                rollout, rollout.nextMember(Optional.empty()).orElseThrow(), agents);
+    }
+
+    @Test
+    void agentMissing_pausesAfterThreeMinutes() {
+        registerAgent(M2);
+        assertFalse(pausesWithin(Duration.ofSeconds(175)));
+        assertTrue(pausesWithin(POLL_INTERVAL));
+
+        assertEquals(RolloutState.PAUSED, poll().view().state());
+        assertEquals(
+                Notice.of("Rolling restart r1 was paused automatically: m1 (11) has no running agent.")
+                        .withNext(RolloutNextSteps.START_AGENT.on("m1")),
+                poll().view().notice());
+    }
+
+    @Test
+    void agentDoesNotStartStep_pausesAndNamesHost() {
+        registerAgent(M1);
+
+        assertTrue(pausesWithin(Duration.ofMinutes(3)));
+        assertEquals(
+                Notice.of("Rolling restart r1 was paused automatically: m1 (11) did not start its step within 3 min.")
+                        .withDetail("Its agent (version 0.9) is running on host-11.")
+                        .withNext(RolloutNextSteps.AGENT_LOG.on("host-11")),
+                poll().view().notice());
+    }
+
+    @Test
+    void stepInProgress_pausesOnlyAfterAgentDisappears() {
+        rollout = RolloutFixture.withMemberState(rollout, M1, RolloutMemberState.RUNNING, 1);
+        registerAgent(M1);
+        assertFalse(pausesWithin(Duration.ofHours(1)));
+
+        agents.clear();
+        assertFalse(pausesWithin(Duration.ofSeconds(170)), "the agent may just be restarting");
+        assertTrue(pausesWithin(Duration.ofSeconds(10)));
+    }
+
+    @Test
+    void hostRebooting_usesRebootTimeout() {
+        rollout = RolloutFixture.rollout("r1", 0, "reboot")
+                .withMember(new RolloutMemberView(
+                        M1.hex(), "m1", RolloutMemberState.RUNNING, Phase.HOOK, "", null, null, List.of(), null, null));
+        registerAgent(M1);
+        poll();
+        agents.clear();
+
+        assertFalse(pausesWithin(REBOOT_TIMEOUT.minus(POLL_INTERVAL)));
+        assertTrue(pausesWithin(POLL_INTERVAL.multipliedBy(2)));
+        assertTrue(
+                poll().view().message().contains("did not return from its reboot within 600 s"),
+                poll().view().message());
+    }
+
+    @Test
+    void outsideMaintenanceWindow_doesNotPause() {
+        rollout = RolloutFixture.withWindow("Sat 02:00-05:00 UTC", rollout);
+        assertFalse(pausesWithin(Duration.ofHours(1)));
+
+        wallClock = Instant.parse("2026-11-28T02:00:00Z");
+
+        assertFalse(pausesWithin(Duration.ofSeconds(175)));
+        assertTrue(pausesWithin(POLL_INTERVAL));
+    }
+
+    /** If etcd is crash-looping, the agent reports a different reason on every poll. */
+    @Test
+    void statusUpdateWithoutProgress_doesNotRestartTimeout() {
+        registerAgent(M1);
+        assertFalse(pausesWithin(Duration.ofSeconds(170)));
+
+        rollout = rollout.withRevision(8);
+
+        assertTrue(pausesWithin(Duration.ofSeconds(10)));
+    }
+
+    @Test
+    void reset_restartsTimeout() {
+        assertFalse(pausesWithin(Duration.ofSeconds(170)));
+
+        detector.reset();
+
+        assertFalse(pausesWithin(Duration.ofSeconds(170)));
+        assertTrue(pausesWithin(Duration.ofSeconds(10)));
+    }
+}

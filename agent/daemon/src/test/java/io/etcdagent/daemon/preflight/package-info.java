@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.preflight;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.rollout;
-
-import org.jspecify.annotations.NullMarked;

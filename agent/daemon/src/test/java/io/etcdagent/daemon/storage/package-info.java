@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.storage;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.supervision;
-
-import org.jspecify.annotations.NullMarked;

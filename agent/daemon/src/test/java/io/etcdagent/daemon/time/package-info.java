@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.time;
-
-import org.jspecify.annotations.NullMarked;
