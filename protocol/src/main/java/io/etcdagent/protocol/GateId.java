@@ -1,6 +1,20 @@
 package io.etcdagent.protocol;
 
+import static io.etcdagent.protocol.OperationKind.DEFRAGMENT;
+import static io.etcdagent.protocol.OperationKind.GUARD;
+import static io.etcdagent.protocol.OperationKind.JOIN;
+import static io.etcdagent.protocol.OperationKind.LEAVE;
+import static io.etcdagent.protocol.OperationKind.REBOOT_LOCK;
+import static io.etcdagent.protocol.OperationKind.REBUILD;
+import static io.etcdagent.protocol.OperationKind.RECOVER;
+import static io.etcdagent.protocol.OperationKind.REMOVE;
+import static io.etcdagent.protocol.OperationKind.RESTART;
+import static io.etcdagent.protocol.OperationKind.START;
+import static io.etcdagent.protocol.OperationKind.STOP;
+import static io.etcdagent.protocol.OperationKind.UPDATE_PEER_URL;
+
 import java.util.Collection;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -9,26 +23,58 @@ import java.util.stream.Stream;
 /**
  * Identifies a gate. Messages carry the wire name as a string, so that a client can still display a gate that was added
  * in a later version of the agent.
+ *
+ * <p>A gate that can be overridden has a description and the operations that allow it. The agent validates requests
+ * against this list, and {@code --help}, the man page and the OpenAPI document are generated from it.
  */
 public enum GateId implements WireEnum {
     // Before a stop
     UNIT_STATE,
     CLUSTER_REACHABLE,
     ALL_MEMBERS_STARTED,
-    OTHERS_HEALTHY,
+    OTHERS_HEALTHY("All other voters are healthy.", LEAVE),
     QUORUM_AFTER_STOP,
-    NO_ALARM,
-    NO_LEARNER_JOINING,
+    NO_ALARM(
+            "No alarm is active in the cluster.",
+            RESTART,
+            START,
+            DEFRAGMENT,
+            UPDATE_PEER_URL,
+            RECOVER,
+            JOIN,
+            REBUILD,
+            STOP,
+            LEAVE,
+            GUARD,
+            REBOOT_LOCK),
+    NO_LEARNER_JOINING("No other member is joining.", RESTART, STOP, DEFRAGMENT, UPDATE_PEER_URL),
     ONE_LEADER,
-    CAUGHT_UP,
-    STABLE_QUORUM,
+    CAUGHT_UP(
+            "The other voters have applied almost everything that is committed.",
+            RESTART,
+            STOP,
+            DEFRAGMENT,
+            UPDATE_PEER_URL,
+            LEAVE),
+    STABLE_QUORUM(
+            "The quorum would not depend on a member that keeps losing contact with the cluster.",
+            RESTART,
+            STOP,
+            DEFRAGMENT,
+            UPDATE_PEER_URL),
     NO_OTHER_DISRUPTION,
     LOCK_AVAILABLE,
     SAME_MEMBER,
     PEER_TLS,
-    DISK_SPACE,
-    NO_SNAPSHOT,
-    PREFLIGHT,
+    DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
+    NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
+    PREFLIGHT(
+            "etcd is expected to start and to rejoin. An unsafe start cannot be overridden.",
+            RESTART,
+            UPDATE_PEER_URL,
+            RECOVER,
+            JOIN,
+            REBUILD),
 
     // After a start
     UNIT_ACTIVE,
@@ -37,7 +83,15 @@ public enum GateId implements WireEnum {
     APPLIED_CAUGHT_UP,
     SAME_MEMBERS,
     DATA_NOT_BEHIND,
-    SETTLED,
+    SETTLED(
+            "After the start, the member has stayed healthy for the settle time.",
+            RESTART,
+            START,
+            DEFRAGMENT,
+            UPDATE_PEER_URL,
+            RECOVER,
+            JOIN,
+            REBUILD),
 
     // Before a recovery
     MEMBER_IDENTIFIED,
@@ -54,22 +108,19 @@ public enum GateId implements WireEnum {
     // Before a rebuild
     NO_QUORUM,
     DATA_SOURCE,
-    INTACT_DATA,
+    INTACT_DATA("The data for the new cluster is not corrupt.", REBUILD),
 
     // Before data is given up
     LOSS_ACCEPTED,
 
     // Before a member is removed or updated
-    HOST_LOST,
-    REMAINING_QUORUM,
+    HOST_LOST("The host of the member to remove is reachable and proves that its etcd is not running.", REMOVE, JOIN),
     PEER_URL,
-    PEER_LISTENER,
+    PEER_LISTENER("etcd will listen on its new peer URL.", UPDATE_PEER_URL),
 
     // Before the NOSPACE alarm is cleared
     NOSPACE_ACTIVE,
-    NO_OTHER_ALARM,
     ALL_MEMBERS_HEALTHY,
-    LOCK_FREE,
 
     // Before a rollout
     ALL_AGENTS_RUNNING,
@@ -83,6 +134,33 @@ public enum GateId implements WireEnum {
     SETTINGS_SUPPORTED,
     NO_V2_DATA,
     STORED_MEMBERS;
+
+    private final String description;
+
+    @SuppressWarnings("ImmutableEnumChecker") // Set.of is immutable.
+    private final Set<OperationKind> overridableIn;
+
+    GateId() {
+        this("");
+    }
+
+    GateId(String description, OperationKind... overridableIn) {
+        this.description = description;
+        this.overridableIn = Set.of(overridableIn);
+    }
+
+    /** Returns the condition under which the gate passes, or an empty string if it can never be overridden. */
+    public String description() {
+        return description;
+    }
+
+    /** Returns the names of the gates that a request of this kind may override. */
+    public static List<String> overridableNames(OperationKind kind) {
+        return Stream.of(values())
+                .filter(id -> id.overridableIn.contains(kind))
+                .map(GateId::wireName)
+                .toList();
+    }
 
     /** Returns the gate with the given wire name, or empty if this version has no such gate. */
     public static Optional<GateId> find(String wireName) {

@@ -21,21 +21,13 @@ import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
-import io.etcdagent.daemon.operation.MemberRemoval;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.Procedures;
-import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
-import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
+import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
-import io.etcdagent.daemon.operation.membership.LeaveProcedure;
-import io.etcdagent.daemon.operation.membership.MembershipServices;
-import io.etcdagent.daemon.operation.membership.RemoveProcedure;
-import io.etcdagent.daemon.operation.membership.UpdatePeerUrlProcedure;
-import io.etcdagent.daemon.operation.replace.JoinProcedure;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;
-import io.etcdagent.daemon.operation.replace.RebuildProcedure;
-import io.etcdagent.daemon.operation.replace.RecoverProcedure;
+import io.etcdagent.daemon.operation.replace.ReplacementServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.operation.rollout.DefragmentScheduler;
@@ -142,7 +134,9 @@ public final class AgentCore implements AutoCloseable {
                 data.assessor(),
                 data.planner(),
                 cluster::configuredMember,
-                cluster::localNode);
+                cluster::localNode,
+                cluster::latestView,
+                host.identity().host());
         observer = cluster.health()::refreshOrUnknown;
         Coordination coordination =
                 new Coordination(cluster.lock(), cluster.disruptionRecord(), state.operationStore());
@@ -151,89 +145,25 @@ public final class AgentCore implements AutoCloseable {
         HookRunner hookRunner = new HookRunner(host.hooks(), config.hookTimeout());
         gates = new GateCheck(localEtcd, observer, coordination);
         EtcdFailover etcd = cluster.coordinationClient();
-        MemberRemoval removal =
-                new MemberRemoval(observer, connections, etcd, cluster.disruptionRecord(), config.keys());
-        MembershipServices membership = new MembershipServices(
-                localEtcd,
-                observer,
-                connections,
-                coordination,
-                lifecycle,
-                gates,
-                removal,
-                etcd,
-                host.identity().host());
-        Procedures procedures = new Procedures(
-                localEtcd,
-                observer,
-                lifecycle,
-                gates,
-                hookRunner,
-                List.of(
-                        new RecoverProcedure(
-                                localEtcd,
-                                observer,
-                                connections,
-                                coordination,
-                                lifecycle,
-                                gates,
-                                etcd,
-                                data.memberData(),
-                                data.stagingEtcd(),
-                                data.restoredData(),
-                                data.inspector(),
-                                cluster::configuredNode),
-                        new RebuildProcedure(
-                                localEtcd,
-                                observer,
-                                connections,
-                                coordination,
-                                lifecycle,
-                                data.restoredData(),
-                                data.otherClusters(),
-                                cluster::configuredNode,
-                                data.rollbacks()::highWaterMark,
-                                config.keys()),
-                        new LeaveProcedure(membership, data.memberData()::directory, cluster::latestView),
-                        new RemoveProcedure(membership),
-                        new UpdatePeerUrlProcedure(membership),
-                        new JoinProcedure(
-                                localEtcd,
-                                observer,
-                                connections,
-                                coordination,
-                                lifecycle,
-                                gates,
-                                new JoinProcedure.Services(
-                                        etcd,
-                                        removal,
-                                        data.memberData(),
-                                        data.stagingEtcd(),
-                                        data.peerCheck(),
-                                        host.preflight(),
-                                        data.otherClusters(),
-                                        data.rollbacks(),
-                                        cluster::disruptionRecordOf,
-                                        data.inspector(),
-                                        host.identity().host())),
-                        new DefragmentProcedure(localEtcd, lifecycle, gates, data.storage()),
-                        new NospaceProcedure(
-                                localEtcd,
-                                observer,
-                                connections,
-                                cluster.lock(),
-                                gates,
-                                config.verifyTimeout(),
-                                etcd,
-                                data.storage(),
-                                config.keys())));
+        OperationServices services = new OperationServices(
+                localEtcd, observer, connections, etcd, config.keys(), coordination, lifecycle, gates, hookRunner);
+        OperationCatalog catalog = new OperationCatalog(
+                services,
+                new ReplacementServices(
+                        data.memberData(),
+                        data.stagingEtcd(),
+                        data.restoredData(),
+                        data.inspector(),
+                        data.peerCheck(),
+                        host.preflight(),
+                        data.otherClusters(),
+                        data.rollbacks(),
+                        cluster::disruptionRecordOf),
+                data.storage());
         operations = new Operations(
-                localEtcd,
-                coordination,
-                lifecycle,
-                hookRunner,
+                services,
+                catalog::specOf,
                 host.bootIdSource(),
-                procedures,
                 state.operationHistory(),
                 counters::trackOperation,
                 time);

@@ -152,8 +152,7 @@ public final class AgentServices {
             HealthApi healthApi, AgentMetrics metrics, RollbackDetector rollbacks, EventCounters counters) {
         return new AgentApi(
                 healthApi,
-                new OperationsApi(
-                        core.operations(), this::restartIfOutdated, counters::recordRefusals, host.probeExecutor()),
+                new OperationsApi(core.operations(), this::restartIfOutdated),
                 new RolloutsApi(core.rollouts(), counters::recordRefusals),
                 new LockApi(
                         cluster.lock(),

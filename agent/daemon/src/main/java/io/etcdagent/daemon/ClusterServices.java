@@ -210,12 +210,6 @@ public final class ClusterServices {
                 configuredMember(), latestView(), host.identity().host());
     }
 
-    /** Like {@link #localNode}, but falls back to etcd's configuration for a member that has never responded. */
-    Optional<LocalNode> configuredNode() {
-        return LocalNode.fromConfiguration(
-                configuredMember(), latestView(), host.identity().host());
-    }
-
     /**
      * Returns the member in etcd's configuration with its last known ID, or empty if the configuration is unavailable.
      */

@@ -277,7 +277,7 @@ final class ClearAlarmIT {
         raiseAlarm(newAlarm(agents.get(0), "NOSPACE"));
         Alarm corruptAlarm = newAlarm(agents.get(2), "CORRUPT");
         raiseAlarm(corruptAlarm);
-        assertRefusedBy(GateId.NO_OTHER_ALARM, clear(coordinator));
+        assertRefusedBy(GateId.NO_ALARM, clear(coordinator));
         assertTrue(member().alarms(TIMEOUT).contains(corruptAlarm));
         member().disarm(corruptAlarm, TIMEOUT);
 
@@ -285,7 +285,7 @@ final class ClearAlarmIT {
         LeaseId lease = member().grantLease(Duration.ofMinutes(10), TIMEOUT);
         member().commit(Transaction.begin().put(keys.restartLockKey(lease), "an operator", lease), TIMEOUT);
         raiseAlarm(newAlarm(agents.get(0), "NOSPACE"));
-        assertRefusedBy(GateId.LOCK_FREE, clear(coordinator));
+        assertRefusedBy(GateId.LOCK_AVAILABLE, clear(coordinator));
         member().revokeLease(lease, TIMEOUT);
         member().disarm(newAlarm(agents.get(0), "NOSPACE"), TIMEOUT);
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import static com.tngtech.archunit.base.DescribedPredicate.alwaysTrue;
 import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.base.DescribedPredicate.not;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.assignableTo;
@@ -25,7 +26,7 @@ import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.Procedures;
+import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
@@ -51,6 +52,7 @@ class LayersTest {
             "api.watchdog",
             "api.metrics",
             "operation.rollout",
+            "operation.catalog",
             "operation.replace",
             "operation.membership",
             "operation.maintenance",
@@ -131,6 +133,7 @@ class LayersTest {
         slices().matching(DAEMON + ".operation.(*)..")
                 .should()
                 .notDependOnEachOther()
+                .ignoreDependency(resideInAPackage(packageName("operation.catalog")), alwaysTrue())
                 .check(CLASSES);
     }
 
@@ -179,7 +182,7 @@ class LayersTest {
                 DisruptionRecord.class,
                 SharedState.class,
                 AgentRegistry.class,
-                Procedures.class,
+                OperationCatalog.class,
                 Operations.class,
                 Rollouts.class);
         ArchRule rule = noClasses()

@@ -29,6 +29,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -218,7 +219,7 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public GatesReport gates() {
-        List<GateView> gates = operations.withPlan(gateCheck.dryRun());
+        List<GateView> gates = operations.withPlan(gateCheck.dryRun(OperationRequest.of(OperationKind.RESTART)));
         Optional<LocalNode> local = node.get();
         return new GatesReport(
                 local.map(localNode -> localNode.member().hex()).orElse(""),

@@ -7,10 +7,7 @@ import io.etcdagent.daemon.api.http.Response.Subscriber;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.OperationEvents;
-import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -20,40 +17,25 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import java.util.function.Function;
 
 /** Starts, cancels and streams operations on the local member. */
 public final class OperationsApi implements AgentApi.Operations {
 
-    /** Must be shorter than the client's request timeout. */
-    private static final Duration GATE_CHECK_TIMEOUT = Duration.ofSeconds(4);
-
     private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(3);
 
     private final Operations operations;
     private final Function<OperationKind, Optional<String>> restartCheck;
-    private final Consumer<List<GateView>> refusalListener;
-    private final Executor gateExecutor;
 
     /**
      * Creates an instance.
      *
      * @param restartCheck returns the reason if the agent is restarting and cannot run an operation of that kind yet
-     * @param refusalListener receives the failed gates of each request that is refused before it starts
      */
-    public OperationsApi(
-            Operations operations,
-            Function<OperationKind, Optional<String>> restartCheck,
-            Consumer<List<GateView>> refusalListener,
-            Executor gateExecutor) {
+    public OperationsApi(Operations operations, Function<OperationKind, Optional<String>> restartCheck) {
         this.operations = operations;
         this.restartCheck = restartCheck;
-        this.refusalListener = refusalListener;
-        this.gateExecutor = gateExecutor;
     }
 
     @Override
@@ -62,8 +44,6 @@ public final class OperationsApi implements AgentApi.Operations {
         try {
             if (operations.findByKey(key).isEmpty()) {
                 refuseIfRestarting(request.kind());
-                operations.checkAdmissible(request);
-                checkGates(request);
             }
             return operations.submit(request, caller.name(), Duration.ZERO, key);
         } catch (RequestRefusedException e) {
@@ -75,31 +55,6 @@ public final class OperationsApi implements AgentApi.Operations {
         Optional<String> reason = restartCheck.apply(kind);
         if (reason.isPresent()) {
             throw ProblemType.RESTARTING.toException(reason.get() + " The agent is restarting. Nothing was changed.");
-        }
-    }
-
-    /**
-     * Fails fast if the operation would be refused by its gates. The request is admitted if another agent holds the
-     * restart lock, because that agent's operation is the likely cause of any gate failure. The request is also
-     * admitted if the check times out, because the operation evaluates the gates itself.
-     */
-    private void checkGates(OperationRequest request) throws ApiException {
-        if (request.dryRun() || !operations.hasAdmissionGates(request)) {
-            return;
-        }
-        List<GateView> failedGates;
-        try {
-            failedGates = CompletableFuture.supplyAsync(() -> operations.failedGates(request), gateExecutor)
-                    .completeOnTimeout(List.of(), GATE_CHECK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
-                    .join();
-        } catch (RejectedExecutionException e) {
-            return;
-        }
-        if (!failedGates.isEmpty()) {
-            refusalListener.accept(failedGates);
-            Notice notice = OperationResult.refused(request.kind(), failedGates).notice();
-
-            throw toApiException(new RequestRefusedException(notice, operations.withPlan(failedGates)));
         }
     }
 

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
-import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -44,20 +43,10 @@ import org.slf4j.LoggerFactory;
  *   <li>A hook is still running: etcd is started after the hook exits.
  *   <li>The agent may have stopped etcd: etcd is started now or, if that is unsafe, kept stopped until an operator
  *       starts it. Once etcd has been running, it is started again only if it fails, so that an operator can stop it.
- *       All remaining cases need the disruption record, and therefore a quorum.
- *   <li>The guard has allowed a systemd job to stop etcd: etcd is never started, and the record is removed once systemd
- *       has no job for the unit and the member either passes the start gates or is down.
- *   <li>The checkpoint shows an explicit stop: the member stays down, unless the stop never took effect. The same
- *       applies to a reboot lock until the host has rebooted.
- *   <li>Only the record shows an explicit stop: the member stays down, unless it is running and may never have been
- *       stopped.
- *   <li>Neither the checkpoint nor the record shows unfinished work: there is nothing to do.
- *   <li>Otherwise the record is removed and the checkpoint is completed: immediately if the member was never affected,
- *       or otherwise after it passes the start gates.
+ *   <li>Everything else needs the disruption record, and therefore a quorum. {@link CrashRecoveryPolicy} decides it.
  * </ol>
  *
- * <p>A committed replacement is not handled here. {@link Operations} resumes it as an operation (see
- * {@link #prepareResume}).
+ * <p>A committed membership change is not handled here. {@link Operations} resumes it as an operation.
  */
 final class CrashRecovery {
 
@@ -65,14 +54,6 @@ final class CrashRecovery {
 
     /** How long one pass waits for the start gates, not counting the settle time. Ends between two start attempts. */
     private static final Duration PASS_TIMEOUT = MemberStart.START_RETRY_DELAY.plusSeconds(3);
-
-    /**
-     * The pause after a pass in which etcd kept exiting because of its data. A recovery is refused while a start is
-     * in progress. Other failures are retried without a pause, so that etcd starts as soon as the cause is fixed.
-     */
-    private static final Duration START_BACKOFF = Duration.ofSeconds(30);
-
-    private static final Duration DIAGNOSIS_INTERVAL = Duration.ofMinutes(2);
 
     /** How long a hook's state may be unreadable before etcd is started, even if the hook is still running. */
     private static final Duration HOOK_STATE_TIMEOUT = Duration.ofSeconds(30);
@@ -87,7 +68,7 @@ final class CrashRecovery {
      * @param running the checkpoint, if its operation is unfinished
      * @param record the disruption record, if it belongs to the local member
      */
-    private record RecoveryState(
+    private record StoredState(
             LocalNode node,
             @Nullable OperationCheckpoint running,
             @Nullable StoredDisruption record) {
@@ -102,14 +83,18 @@ final class CrashRecovery {
         }
     }
 
-    private record Backoff(@Nullable OperationCheckpoint checkpoint, Deadline deadline, PendingWork pending) {}
+    /** Cleans up after a membership change that has had no effect. */
+    @FunctionalInterface
+    interface MembershipCleanup {
+        void run(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException, UnitException;
+    }
 
     private final EtcdUnit unit;
     private final DisruptionRecord disruptionRecord;
     private final OperationStore store;
     private final MemberLifecycle lifecycle;
     private final HookRunner hookRunner;
-    private final Procedures procedures;
+    private final MembershipCleanup membershipCleanup;
     private final Supplier<Optional<String>> bootId;
     private final Heartbeat heartbeat;
     private final Time time;
@@ -121,8 +106,6 @@ final class CrashRecovery {
     private @Nullable Deadline hookDeadline;
 
     private @Nullable Deadline hookStateDeadline;
-    private @Nullable Backoff backoff;
-    private @Nullable Deadline nextDiagnosis;
 
     /**
      * The operation for which this process has started etcd and has seen a new invocation running. Cleared when etcd
@@ -131,20 +114,17 @@ final class CrashRecovery {
     private @Nullable String startedOperationId;
 
     CrashRecovery(
-            EtcdUnit unit,
-            Coordination coordination,
-            MemberLifecycle lifecycle,
-            HookRunner hookRunner,
-            Procedures procedures,
+            OperationServices services,
+            MembershipCleanup membershipCleanup,
             Supplier<Optional<String>> bootId,
             Heartbeat heartbeat,
             Time time) {
-        this.unit = unit;
-        this.disruptionRecord = coordination.record();
-        this.store = coordination.store();
-        this.lifecycle = lifecycle;
-        this.hookRunner = hookRunner;
-        this.procedures = procedures;
+        this.unit = services.localEtcd().unit();
+        this.disruptionRecord = services.coordination().record();
+        this.store = services.coordination().store();
+        this.lifecycle = services.lifecycle();
+        this.hookRunner = services.hookRunner();
+        this.membershipCleanup = membershipCleanup;
         this.bootId = bootId;
         this.heartbeat = heartbeat;
         this.time = time;
@@ -180,12 +160,6 @@ final class CrashRecovery {
             return cleanUpReplacement(latest);
         }
         OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;
-        if (backoff != null
-                && Objects.equals(backoff.checkpoint(), latest)
-                && !backoff.deadline().isExpired()
-                && hasUnitFailed()) {
-            return backoff.pending();
-        }
         if (running != null && isHookRunning(running)) {
             return new PendingWork.Cleanup("Hook '" + running.hook() + "' of operation " + running.operationId()
                     + " is still running. etcd will be started when the hook exits.");
@@ -216,29 +190,14 @@ final class CrashRecovery {
             return pendingWorkWithoutRecord(node, running, e);
         }
         try {
-            PendingWork pending = resolve(new RecoveryState(node, running, record), latest);
-            boolean exited = pending instanceof PendingWork.MemberUnhealthy && hasUnitFailed();
-            backoff = null;
-            if (exited) {
+            PendingWork pending = resolve(new StoredState(node, running, record), running == null ? latest : running);
+            if (pending instanceof PendingWork.MemberUnhealthy && hasUnitFailed()) {
                 startedOperationId = null;
-                if (needsRecovery()) {
-                    backoff = new Backoff(latest, time.after(START_BACKOFF), pending);
-                }
             }
             return pending;
         } catch (OperationStoreException e) {
             return new PendingWork.Cleanup(e.notice());
         }
-    }
-
-    /** Returns whether the failed member must be replaced. A diagnosis reads the WAL, so its rate is limited. */
-    private boolean needsRecovery() {
-        if (nextDiagnosis != null && !nextDiagnosis.isExpired()) {
-            return false;
-        }
-        boolean recommended = lifecycle.isRecoveryRecommended();
-        nextDiagnosis = recommended ? null : time.after(DIAGNOSIS_INTERVAL);
-        return recommended;
     }
 
     /** Checks the postcondition of a stop that was interrupted. */
@@ -288,43 +247,20 @@ final class CrashRecovery {
                 : checkpoint;
     }
 
-    private PendingWork resolve(RecoveryState state, @Nullable OperationCheckpoint latest)
+    private PendingWork resolve(StoredState state, @Nullable OperationCheckpoint latest)
             throws OperationStoreException, InterruptedException {
-        OperationCheckpoint running = state.running();
-        Disruption disruption = state.disruption();
-        // The record shows the start phase even if the checkpoint could not be written.
-        boolean startRecorded = disruption != null && PhaseRules.hasReachedStart(disruption.kind(), disruption.phase());
-        if (isGuardedStop(running, disruption)) {
-            return resolveGuardedStop(state);
-        }
-        if (running != null && running.needsExplicitStart() && !startRecorded) {
-            return resolveExplicitStop(state, running);
-        }
-        if (disruption == null) {
-            if (running == null) {
-                return new PendingWork.None();
-            }
-            return running.mayHaveStoppedEtcd() ? startAndVerify(state) : complete(state, true);
-        }
-        boolean sameOperation = latest != null && latest.operationId().equals(disruption.operation());
-        boolean stopOnlyInRecord = disruption.isKeepingMemberDown() && running == null && !sameOperation;
-        if (stopOnlyInRecord) {
-            // If the final gate check refuses a stop and there is no quorum, the record cannot be removed. A later
-            // operation may then overwrite the checkpoint of that stop.
-            boolean neverStopped = disruption.phase() == Phase.STOP
-                    && readUnitState().map(UnitState::isActive).orElse(false);
-            return neverStopped
-                    ? startAndVerify(state)
-                    : pendingMaintenance(
-                            disruption, Notice.of(disruption.describe()).withNext(Steps.START));
-        }
-        // If the operation has finished but its record remains, the undo failed to remove the record.
-        boolean undone = sameOperation && running == null;
-        boolean affected = state.mayHaveStoppedEtcd()
-                || (!undone && PhaseRules.mayHaveAffectedEtcd(disruption.kind(), disruption.phase()));
-        // Do not wait for an unaffected member. It may have been unhealthy before, and the record would block its
-        // restart.
-        return affected ? startAndVerify(state) : complete(state, true);
+        // An idle agent starts no process to read the unit.
+        boolean idle = state.running() == null && state.record() == null;
+        return switch (CrashRecoveryPolicy.decide(
+                latest, state.disruption(), idle ? Optional.empty() : readUnitState())) {
+            case NONE -> new PendingWork.None();
+            case AWAIT_GUARDED_JOB -> resolveGuardedStop(state);
+            case AWAIT_STOP -> new PendingWork.Cleanup("Cannot determine yet whether etcd was stopped.");
+            case REVERT_STOP -> revertStop(state, Objects.requireNonNull(latest));
+            case KEEP_STOPPED -> keepStopped(state);
+            case VERIFY -> startAndVerify(state);
+            case FINISH -> complete(state, true);
+        };
     }
 
     private Optional<StoredDisruption> readLocalRecord(LocalNode node) throws CoordinationException {
@@ -462,7 +398,7 @@ final class CrashRecovery {
         }
         String name = replacement.kind().displayName() + " " + replacement.operationId();
         try {
-            procedures.getResumable(replacement.kind()).cleanUp(replacement);
+            membershipCleanup.run(replacement);
             return new PendingWork.Cleanup(Notice.of(name + " had no effect and was cleaned up."), /* done= */ true);
         } catch (CoordinationException | OperationStoreException | UnitException e) {
             Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet: " + e.getMessage());
@@ -474,18 +410,12 @@ final class CrashRecovery {
         }
     }
 
-    /**
-     * Prepares a committed replacement for resumption. If it had reached the start phase, etcd is started right away,
-     * because the quorum may depend on this member.
-     *
-     * @return what the replacement is waiting for, or empty if it can be resumed now
-     */
-    Optional<PendingWork> prepareResume(OperationCheckpoint replacement) {
+    /** Starts etcd for a membership change that had reached its start, because the quorum may depend on this member. */
+    void startBeforeResume(OperationCheckpoint replacement) {
         if (replacement.hasReachedStart() && startIfSafe(replacement.operationId())) {
             timer.ensureStarted();
             timer.renewIfDue();
         }
-        return procedures.getResumable(replacement.kind()).resumeBlocker(replacement);
     }
 
     // Hooks
@@ -552,21 +482,10 @@ final class CrashRecovery {
     // Guarded stops
 
     /**
-     * Returns whether the checkpoint or the record shows a guarded stop. Either is sufficient, because the checkpoint
-     * can be lost and the record can be removed by force.
-     */
-    private static boolean isGuardedStop(@Nullable OperationCheckpoint running, @Nullable Disruption disruption) {
-        if (running != null && running.mayHaveStoppedEtcd()) {
-            return running.kind() == OperationKind.GUARD;
-        }
-        return disruption != null && disruption.kind() == OperationKind.GUARD && disruption.isKeepingMemberDown();
-    }
-
-    /**
      * Ends a guarded stop once etcd is running and healthy, regardless of whether the systemd job completed or was
      * canceled. If etcd has failed or was stopped instead, it is an ordinary dead member, for which nobody should wait.
      */
-    private PendingWork resolveGuardedStop(RecoveryState state) throws OperationStoreException, InterruptedException {
+    private PendingWork resolveGuardedStop(StoredState state) throws OperationStoreException, InterruptedException {
         StoredDisruption record = state.record();
         if (record != null && record.disruption().phase() == Phase.RECORD) {
             completeRecord(record);
@@ -580,7 +499,7 @@ final class CrashRecovery {
             return new PendingWork.Maintenance(notice.withNext(Steps.START), /* guarded= */ true);
         }
         List<GateView> failedGates = lifecycle
-                .newRecoveryStart(state.node(), state.running(), timer, new LoggingListener())
+                .newResumedStart(state.node(), state.running(), timer, new LoggingListener())
                 .awaitHealthyWithoutStart(time.after(PASS_TIMEOUT));
         boolean verified = failedGates.isEmpty();
         if (!verified && !StartGates.isMismatch(failedGates)) {
@@ -604,24 +523,25 @@ final class CrashRecovery {
 
     // Explicit stops
 
-    /** Handles a checkpointed stop or reboot lock. The unit state shows whether the stop took effect. */
-    private PendingWork resolveExplicitStop(RecoveryState state, OperationCheckpoint stop)
+    private PendingWork revertStop(StoredState state, OperationCheckpoint stop)
             throws OperationStoreException, InterruptedException {
+        if (!startIfSafe(stop.operationId())) {
+            return START_FAILED;
+        }
+        // Checkpoint the start phase. Otherwise, if etcd restarts before it is healthy, the stop would appear to have
+        // taken effect.
+        store.tryWrite(stop.withPhase(Phase.START));
+        return startAndVerify(state);
+    }
+
+    private PendingWork keepStopped(StoredState state) {
+        OperationCheckpoint stop = state.running();
+        if (stop == null) {
+            Disruption disruption = Objects.requireNonNull(state.disruption());
+            return pendingMaintenance(
+                    disruption, Notice.of(disruption.describe()).withNext(Steps.START));
+        }
         if (stop.phase() == Phase.STOP) {
-            UnitState unitState = readUnitState().orElse(null);
-            if (unitState == null || unitState.activeState() == UnitState.ActiveState.DEACTIVATING) {
-                return new PendingWork.Cleanup("Cannot determine yet whether etcd was stopped.");
-            }
-            boolean neverStopped = !unitState.isDown() && stop.isPreviousInvocation(unitState);
-            if (neverStopped) {
-                if (!startIfSafe(stop.operationId())) {
-                    return START_FAILED;
-                }
-                // Checkpoint the start phase. Otherwise, if etcd restarts before it is healthy, the stop would appear
-                // to have taken effect.
-                store.tryWrite(stop.withPhase(Phase.START));
-                return startAndVerify(state);
-            }
             store.tryWrite(stop.withPhase(Phase.HOOK));
         }
         Notice notice = describeStop(state.node().label(), stop);
@@ -687,8 +607,8 @@ final class CrashRecovery {
 
     // Verification and cleanup
 
-    private PendingWork startAndVerify(RecoveryState state) throws OperationStoreException, InterruptedException {
-        MemberStart start = lifecycle.newRecoveryStart(state.node(), state.running(), timer, new LoggingListener());
+    private PendingWork startAndVerify(StoredState state) throws OperationStoreException, InterruptedException {
+        MemberStart start = lifecycle.newResumedStart(state.node(), state.running(), timer, new LoggingListener());
         Deadline deadline = time.after(PASS_TIMEOUT);
         // A defragmentation never stops etcd, so etcd is started only if it has crashed. The record is kept until the
         // member is healthy, because etcd continues to defragment after an agent crash.
@@ -731,7 +651,7 @@ final class CrashRecovery {
      *
      * @param verified false if the member restarted with different peers or older data
      */
-    private PendingWork complete(RecoveryState state, boolean verified) throws OperationStoreException {
+    private PendingWork complete(StoredState state, boolean verified) throws OperationStoreException {
         timer.disarm();
         StoredDisruption record = state.record();
         if (record != null) {
@@ -799,7 +719,7 @@ final class CrashRecovery {
             }
             if (record.disruption().isDefragmentation()
                     || startIfSafe(record.disruption().operation())) {
-                startAndVerify(new RecoveryState(node, null, record));
+                startAndVerify(new StoredState(node, null, record));
             }
         } catch (CoordinationException | OperationStoreException e) {
             log.warn("{}", e.getMessage());

@@ -283,7 +283,9 @@ public final class Guard {
     /** Waits for the operation to finish and returns it. If the wait times out, the operation may still be running. */
     private OperationView runOperation(OperationRequest request, String requestedBy)
             throws RequestRefusedException, InterruptedException {
-        String id = operations.submitForGuard(request, requestedBy).id();
+        String id = operations
+                .submit(request, requestedBy, Duration.ZERO, Optional.empty())
+                .id();
         OperationEvents events = operations.events(id);
         Poller poller = Poller.of(time, POLL_INTERVAL);
         if (!poller.await(

@@ -2,12 +2,10 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.util.List;
@@ -21,15 +19,10 @@ import java.util.Optional;
  * <p>This operation never starts or stops a unit. Doing so would replace the pending job, and systemd rejects these
  * requests during shutdown.
  */
-final class GuardOperation extends Operation implements OperationGates {
+public final class GuardOperation extends Operation {
 
-    private final ClusterObserver observer;
-    private final MemberLifecycle lifecycle;
-
-    GuardOperation(OperationRun run, ClusterObserver observer, MemberLifecycle lifecycle) {
-        super(run);
-        this.observer = observer;
-        this.lifecycle = lifecycle;
+    public GuardOperation(OperationRun run, OperationServices services) {
+        super(run, services);
     }
 
     @Override
@@ -38,7 +31,7 @@ final class GuardOperation extends Operation implements OperationGates {
         try {
             // Crash recovery runs on this thread, so it sees the pending job before it could remove the record.
             if (run.isRecordHeldForStop()) {
-                List<GateView> failed = Gate.failed(dryRun(run.request()));
+                List<GateView> failed = Gate.failed(checkGates(GateStage.withoutLock(run)));
                 return failed.isEmpty()
                         ? OperationResult.skipped(success)
                         : OperationResult.refused(run.request().kind(), failed);
@@ -46,7 +39,7 @@ final class GuardOperation extends Operation implements OperationGates {
         } catch (CoordinationException | OperationStoreException e) {
             return OperationAbortedException.failed(e).toResult(run.request().kind());
         }
-        SafeStop stop = lifecycle.newStop(run, this);
+
         try {
             stop.acquireLock();
             stop.writeRecord();
@@ -62,27 +55,13 @@ final class GuardOperation extends Operation implements OperationGates {
     }
 
     @Override
-    protected OperationResult dryRun() {
-        return dryRun(this);
-    }
-
-    @Override
-    public List<GateView> dryRun(OperationRequest request) {
-        return checkQuorum(observer.observeCluster());
-    }
-
-    private List<GateView> checkQuorum(ClusterView cluster) {
+    protected List<GateView> checkGates(GateStage stage) {
+        ClusterView cluster = observer.observeCluster();
+        run.recordBaseline(cluster);
         Optional<String> loss = cluster.members().isEmpty()
                 ? Optional.of("Cannot read the member list.")
                 : new GuardPolicy(cluster, run.node().member(), Map.of()).findQuorumLoss(Optional.empty());
         return List.of(loss.map(reason -> GateView.fail(GateId.QUORUM_AFTER_STOP, reason))
                 .orElseGet(() -> GateView.pass(GateId.QUORUM_AFTER_STOP, "The other voters form a quorum.")));
-    }
-
-    @Override
-    public List<GateView> evaluateUnderLock(OperationRun operation, RestartLock.Claim claim, boolean recordWritten) {
-        ClusterView cluster = observer.observeCluster();
-        run.recordBaseline(cluster);
-        return checkQuorum(cluster);
     }
 }

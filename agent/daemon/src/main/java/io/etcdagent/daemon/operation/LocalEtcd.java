@@ -6,9 +6,12 @@ import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.protocol.NextStep;
 import java.net.URI;
@@ -43,6 +46,8 @@ public final class LocalEtcd {
     private final Planner planner;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
+    private final Supplier<ClusterView> latestView;
+    private final String host;
 
     public LocalEtcd(
             EtcdUnit unit,
@@ -55,7 +60,9 @@ public final class LocalEtcd {
             Function<HealthObservation, Assessment> assessor,
             Planner planner,
             Supplier<Optional<ConfiguredMember>> configuredMember,
-            Supplier<Optional<LocalNode>> node) {
+            Supplier<Optional<LocalNode>> node,
+            Supplier<ClusterView> latestView,
+            String host) {
         this.unit = unit;
         this.connections = connections;
         this.endpoint = endpoint;
@@ -67,6 +74,8 @@ public final class LocalEtcd {
         this.planner = planner;
         this.configuredMember = configuredMember;
         this.node = node;
+        this.latestView = latestView;
+        this.host = host;
     }
 
     public EtcdUnit unit() {
@@ -119,5 +128,47 @@ public final class LocalEtcd {
     /** Returns the identity of the member, or empty until it has responded once. */
     public Optional<LocalNode> node() {
         return node.get();
+    }
+
+    /** Returns the identity according to etcd's settings, even if the member is dead or has been removed. */
+    public Optional<LocalNode> configuredNode() {
+        return LocalNode.fromConfiguration(configuredMember(), latestView(), host);
+    }
+
+    /** Returns the node of a local member that may no longer be listed. */
+    public LocalNode nodeOf(ClusterId cluster, MemberId member) {
+        String name = node().map(LocalNode::memberName)
+                .or(() -> configuredMember().map(ConfiguredMember::name))
+                .orElse("local member");
+        return new LocalNode(cluster, member, name, host);
+    }
+
+    /** Returns the node on which an interrupted membership change goes on. */
+    LocalNode nodeOf(OperationCheckpoint checkpoint) {
+        ClusterId cluster = ClusterId.parse(checkpoint.clusterId());
+        MemberId member = MemberId.parse(checkpoint.memberId());
+        if (!checkpoint.kind().createsNewMember()) {
+            return nodeOf(cluster, member);
+        }
+        // The new member has the configured name, and the agent may have switched to another cluster.
+        String name = configuredMember().map(ConfiguredMember::name).orElse("local member");
+        JoinPlan join = checkpoint.join();
+        return join == null
+                ? new LocalNode(configuredNode().map(LocalNode::cluster).orElse(cluster), member, name, host)
+                : new LocalNode(
+                        ClusterId.parse(join.target().clusterId()),
+                        configuredMember().map(ConfiguredMember::fallbackId).orElse(member),
+                        name,
+                        host);
+    }
+
+    /** Returns the cluster as of the latest health check. Does not block. */
+    public ClusterView latestView() {
+        return latestView.get();
+    }
+
+    /** Returns the name of this host. */
+    public String host() {
+        return host;
     }
 }

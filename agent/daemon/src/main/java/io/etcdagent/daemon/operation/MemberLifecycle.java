@@ -7,7 +7,6 @@ import io.etcdagent.daemon.decision.gates.StartGates;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.PortState;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
@@ -40,7 +39,6 @@ public final class MemberLifecycle {
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
     private final EtcdConnections connections;
-    private final RestartLock lock;
     private final EtcdStarter starter;
     private final Duration verifyTimeout;
     private final Time time;
@@ -55,7 +53,7 @@ public final class MemberLifecycle {
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.connections = connections;
-        this.lock = coordination.lock();
+
         this.starter = new EtcdStarter(localEtcd, coordination.store());
         this.verifyTimeout = verifyTimeout;
         this.time = time;
@@ -84,15 +82,6 @@ public final class MemberLifecycle {
 
     boolean isRemoved(MemberId member) {
         return observer.observeCluster().confirmsAbsenceOf(member);
-    }
-
-    /** Returns whether a diagnosis recommends replacing the local member. May read the whole WAL. */
-    boolean isRecoveryRecommended() {
-        return localEtcd.assess(observer.observe()).needsNewData();
-    }
-
-    public SafeStop newStop(OperationRun run, OperationGates gates) {
-        return new SafeStop(run, gates, lock, localEtcd, this, observer, connections);
     }
 
     /**
@@ -154,7 +143,7 @@ public final class MemberLifecycle {
      *
      * @param checkpoint the interrupted operation, or null if only its disruption record remains
      */
-    MemberStart newRecoveryStart(
+    MemberStart newResumedStart(
             LocalNode node,
             @Nullable OperationCheckpoint checkpoint,
             RescueTimerRenewal timer,

@@ -42,17 +42,12 @@ public final class MemberRemoval {
     private final DisruptionRecord disruptionRecord;
     private final Keys keys;
 
-    public MemberRemoval(
-            ClusterObserver observer,
-            EtcdConnections connections,
-            EtcdFailover etcd,
-            DisruptionRecord disruptionRecord,
-            Keys keys) {
-        this.observer = observer;
-        this.connections = connections;
-        this.etcd = etcd;
-        this.disruptionRecord = disruptionRecord;
-        this.keys = keys;
+    public MemberRemoval(OperationServices services) {
+        this.observer = services.observer();
+        this.connections = services.connections();
+        this.etcd = services.etcd();
+        this.disruptionRecord = services.coordination().record();
+        this.keys = services.keys();
     }
 
     /**

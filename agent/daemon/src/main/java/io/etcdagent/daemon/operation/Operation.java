@@ -10,20 +10,35 @@ import java.util.List;
 public abstract class Operation {
 
     protected final OperationRun run;
+    protected final OperationServices services;
+    protected final LocalEtcd localEtcd;
+    protected final ClusterObserver observer;
+    protected final MemberLifecycle lifecycle;
+    protected final SafeStop stop;
 
-    protected Operation(OperationRun run) {
+    /** Has no effect until {@link #run} or {@link #dryRun} is called. */
+    @SuppressWarnings("this-escape") // The gates are evaluated only when the operation runs.
+    protected Operation(OperationRun run, OperationServices services) {
         this.run = run;
+        this.services = services;
+        this.localEtcd = services.localEtcd();
+        this.observer = services.observer();
+        this.lifecycle = services.lifecycle();
+        this.stop = new SafeStop(run, services, this::checkGates);
+    }
+
+    /** Evaluates the operation's gates on fresh input. By default, these are the stop gates. */
+    protected List<GateView> checkGates(GateStage stage) {
+        return services.gates().checkStop(stage);
     }
 
     /** Runs the whole procedure. The restart lock has been released when this method returns. */
     protected abstract OperationResult run() throws InterruptedException;
 
     /** Evaluates the gates of the operation without changing anything. */
-    protected abstract OperationResult dryRun();
-
-    protected final OperationResult dryRun(OperationGates gates) {
+    protected OperationResult dryRun() {
         enterDryRun();
-        return dryRunResult(gates.dryRun(run.request()));
+        return dryRunResult(checkGates(GateStage.withoutLock(run)));
     }
 
     /**

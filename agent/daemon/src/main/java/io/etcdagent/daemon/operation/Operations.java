@@ -61,8 +61,8 @@ public final class Operations implements AutoCloseable {
     private static final Duration READY_TIMEOUT = Duration.ofSeconds(5);
 
     private static final Duration READY_POLL_INTERVAL = Duration.ofMillis(50);
-    private static final Duration IDLE_RECOVERY_INTERVAL = Duration.ofSeconds(15);
-    private static final Duration ACTIVE_RECOVERY_INTERVAL = Duration.ofSeconds(1);
+    private static final Duration IDLE_PASS_INTERVAL = Duration.ofSeconds(15);
+    private static final Duration ACTIVE_PASS_INTERVAL = Duration.ofSeconds(1);
     private static final Duration PENDING_WORK_LOG_INTERVAL = Duration.ofMinutes(1);
     private static final Duration RESUME_DELAY = Duration.ofSeconds(10);
     private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
@@ -91,7 +91,7 @@ public final class Operations implements AutoCloseable {
     private final EtcdStarter starter;
     private final Hooks hooks;
     private final BootIdSource bootIdSource;
-    private final Procedures procedures;
+    private final Function<OperationKind, OperationSpec> specs;
     private final OperationHistory history;
     private final Function<OperationKind, Consumer<OperationEvent>> listenerFactory;
     private final Time time;
@@ -121,34 +121,24 @@ public final class Operations implements AutoCloseable {
      * @param listenerFactory creates a listener for each operation except dry runs; listeners must not block
      */
     public Operations(
-            LocalEtcd localEtcd,
-            Coordination coordination,
-            MemberLifecycle lifecycle,
-            HookRunner hookRunner,
+            OperationServices services,
+            Function<OperationKind, OperationSpec> specs,
             BootIdSource bootIdSource,
-            Procedures procedures,
             OperationHistory history,
             Function<OperationKind, Consumer<OperationEvent>> listenerFactory,
             Time time) {
-        this.localEtcd = localEtcd;
-        this.coordination = coordination;
-        this.starter = lifecycle.starter();
-        this.hooks = hookRunner.hooks();
+        this.localEtcd = services.localEtcd();
+        this.coordination = services.coordination();
+        this.starter = services.lifecycle().starter();
+        this.hooks = services.hookRunner().hooks();
         this.bootIdSource = bootIdSource;
-        this.procedures = procedures;
+        this.specs = specs;
         this.history = history;
         this.listenerFactory = listenerFactory;
         this.time = time;
         this.heartbeat = new Heartbeat(time::nanos);
         this.crashRecovery = new CrashRecovery(
-                localEtcd.unit(),
-                coordination,
-                lifecycle,
-                hookRunner,
-                procedures,
-                () -> readBootId(bootIdSource),
-                heartbeat,
-                time);
+                services, checkpoint -> restore(checkpoint).cleanUp(), () -> readBootId(bootIdSource), heartbeat, time);
         this.readyDeadline = time.after(READY_TIMEOUT);
         this.wakeUp = time.signal();
         for (OperationHistory.SavedOperation saved : history.read()) {
@@ -187,16 +177,6 @@ public final class Operations implements AutoCloseable {
     public OperationView submit(
             OperationRequest request, String requestedBy, Duration gateTimeout, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
-        return submit(request, request.kind(), requestedBy, gateTimeout, key);
-    }
-
-    private OperationView submit(
-            OperationRequest request,
-            OperationKind procedure,
-            String requestedBy,
-            Duration gateTimeout,
-            Optional<IdempotencyKey> key)
-            throws RequestRefusedException {
         awaitReady();
         Optional<OperationView> existing = findByKey(key);
         if (existing.isPresent()) {
@@ -210,7 +190,7 @@ public final class Operations implements AutoCloseable {
             if (existing.isPresent()) {
                 return existing.get();
             }
-            tracked = accept(request, procedure, requestedBy, gateTimeout, key.orElse(null));
+            tracked = accept(request, requestedBy, gateTimeout, key.orElse(null));
         }
         try {
             // Save before responding and before the operation starts. The disk may be slow, so do not hold the lock.
@@ -221,28 +201,19 @@ public final class Operations implements AutoCloseable {
         return tracked.view();
     }
 
-    /** Accepts a request of the guard. A reboot gets the record of a reboot lock, but not its gates. */
-    OperationView submitForGuard(OperationRequest request, String requestedBy) throws RequestRefusedException {
-        return submit(request, OperationKind.GUARD, requestedBy, Duration.ZERO, Optional.empty());
-    }
-
     private TrackedOperation accept(
-            OperationRequest request,
-            OperationKind procedure,
-            String requestedBy,
-            Duration gateTimeout,
-            @Nullable IdempotencyKey key)
+            OperationRequest request, String requestedBy, Duration gateTimeout, @Nullable IdempotencyKey key)
             throws RequestRefusedException {
         if (closed) {
             throw new RequestRefusedException(Reason.NOT_READY, "The agent is shutting down.");
         }
         OperationKind kind = request.kind();
-        LocalNode node = procedures.get(kind).localNode().orElse(null);
+        refuseIfBusy(kind);
+        LocalNode node = specs.apply(kind).node().get().orElse(null);
         if (node == null) {
             throw new RequestRefusedException(
                     Reason.NOT_READY, memberUnknown().notice().withNext(NextStep.diagnose()));
         }
-        refuseIfBusy(kind);
         boolean memberUnavailable =
                 pendingWork instanceof PendingWork.MemberUnhealthy || pendingWork instanceof PendingWork.MemberUnknown;
         if (memberUnavailable && !kind.changesLocalMember()) {
@@ -259,8 +230,8 @@ public final class Operations implements AutoCloseable {
         if (!request.dryRun()) {
             events.subscribe(listenerFactory.apply(kind));
         }
-        TrackedOperation tracked = new TrackedOperation(
-                events, key, createOperation(procedure, checkpoint, request, gateTimeout, node, events));
+        TrackedOperation tracked =
+                new TrackedOperation(events, key, createOperation(checkpoint, request, gateTimeout, node, events));
         setCurrent(tracked);
         return tracked;
     }
@@ -283,10 +254,7 @@ public final class Operations implements AutoCloseable {
     /** Refuses a request that is invalid regardless of the state of the node. May block on systemd. */
     private void validate(OperationRequest request) throws RequestRefusedException {
         OperationKind kind = request.kind();
-        List<String> overridable = procedures.get(kind).overridableGates().stream()
-                .map(GateId::wireName)
-                .sorted()
-                .toList();
+        List<String> overridable = GateId.overridableNames(kind);
         for (String gate : Objects.requireNonNullElse(request.overrides(), List.<String>of())) {
             if (!overridable.contains(gate)) {
                 Notice notice = Notice.of("Gate '" + gate + "' cannot be overridden for '" + kind.wireName() + "'.")
@@ -320,7 +288,6 @@ public final class Operations implements AutoCloseable {
     }
 
     private Operation createOperation(
-            OperationKind procedure,
             OperationCheckpoint checkpoint,
             OperationRequest request,
             Duration gateTimeout,
@@ -328,15 +295,19 @@ public final class Operations implements AutoCloseable {
             OperationEvents events) {
         OperationRun run =
                 new OperationRun(checkpoint, request, gateTimeout, node, events, localEtcd.unit(), coordination, time);
-        return procedures.get(procedure).create(run);
+        return specs.apply(checkpoint.kind()).factory().apply(run);
     }
 
     /** Makes the operation the current one, replacing any entry with the same ID. */
     private synchronized void setCurrent(TrackedOperation tracked) {
+        addFirst(tracked);
+        current = tracked;
+    }
+
+    private synchronized void addFirst(TrackedOperation tracked) {
         trackedOperations.removeIf(entry -> entry.hasId(tracked.view().id()));
         trackedOperations.addFirst(tracked);
         trimHistory();
-        current = tracked;
     }
 
     private void trimHistory() {
@@ -381,16 +352,6 @@ public final class Operations implements AutoCloseable {
         return pending instanceof PendingWork.Cleanup cleanup && cleanup.done();
     }
 
-    /**
-     * Refuses a request that cannot be accepted now regardless of its gates, because it is invalid or conflicts with a
-     * running operation or pending work.
-     */
-    public void checkAdmissible(OperationRequest request) throws RequestRefusedException {
-        validate(request);
-        awaitReady();
-        refuseIfBusy(request.kind());
-    }
-
     private synchronized void refuseIfBusy(OperationKind kind) throws RequestRefusedException {
         OperationView running = current().orElse(null);
         if (running != null) {
@@ -405,28 +366,6 @@ public final class Operations implements AutoCloseable {
                 || (pendingWork instanceof PendingWork.Maintenance && !allowedInMaintenance)) {
             throw pendingWorkRefusal(kind);
         }
-    }
-
-    /** Returns whether the gates can be evaluated before the request becomes an operation. Does not block. */
-    public boolean hasAdmissionGates(OperationRequest request) {
-        // A restart that is not required is skipped regardless of the gates.
-        return !request.ifRequired()
-                && procedures.get(request.kind()).admissionGates().isPresent();
-    }
-
-    /**
-     * Returns the gates that would refuse the request now. Returns an empty list if the request would have to wait for
-     * the restart lock, because the gates may pass by then. Blocks while it observes the cluster.
-     */
-    public List<GateView> failedGates(OperationRequest request) {
-        List<GateView> failedGates = procedures
-                .get(request.kind())
-                .admissionGates()
-                .map(gates -> gates.failedGates(request))
-                .orElse(List.of());
-        boolean waitsForLock = failedGates.stream().anyMatch(gate -> gate.is(GateId.LOCK_AVAILABLE))
-                && failedGates.stream().noneMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE));
-        return waitsForLock ? List.of() : failedGates;
     }
 
     /** Returns what the agent is doing with the unit. */
@@ -582,7 +521,7 @@ public final class Operations implements AutoCloseable {
                 } else {
                     processPendingWork();
                 }
-                wakeUp.await(isIdle() ? IDLE_RECOVERY_INTERVAL : ACTIVE_RECOVERY_INTERVAL);
+                wakeUp.await(isIdle() ? IDLE_PASS_INTERVAL : ACTIVE_PASS_INTERVAL);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -710,7 +649,8 @@ public final class Operations implements AutoCloseable {
 
     /** Resumes a membership change under its original ID, so that its subscribers receive the remaining events. */
     private void resumeMembershipChange(OperationCheckpoint checkpoint) {
-        Optional<PendingWork> blocker = crashRecovery.prepareResume(checkpoint);
+        crashRecovery.startBeforeResume(checkpoint);
+        Optional<PendingWork> blocker = restore(checkpoint).findResumeBlocker();
         if (blocker.isPresent()) {
             nextResume = time.after(RESUME_DELAY);
             logPendingWork(blocker.get());
@@ -724,25 +664,41 @@ public final class Operations implements AutoCloseable {
         if (current().isPresent()) {
             return;
         }
-        TrackedOperation existing = find(checkpoint.operationId()).orElse(null);
-        LocalNode node = procedures.getResumable(checkpoint.kind()).resumedNode(checkpoint);
-        OperationEvents events;
-        if (existing == null) {
-            events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
-            history.add(events, null);
-        } else {
-            events = existing.events();
+        TrackedOperation existing = track(checkpoint);
+        if (existing.operation() == null) {
+            existing.events().subscribe(listenerFactory.apply(checkpoint.kind()));
         }
-        if (existing == null || existing.operation() == null) {
-            events.subscribe(listenerFactory.apply(checkpoint.kind()));
-        }
-        OperationRequest request = OperationRequest.of(checkpoint.kind())
-                .withOverrides(checkpoint.overrides())
-                .withAcceptLoss(checkpoint.acceptLoss());
-        Operation operation = createOperation(checkpoint.kind(), checkpoint, request, Duration.ZERO, node, events);
-        TrackedOperation resumed = new TrackedOperation(events, existing == null ? null : existing.key(), operation);
+        // Restored again, because the check may have switched the agent to the cluster that the node belongs to.
+        TrackedOperation resumed = new TrackedOperation(existing.events(), existing.key(), restore(checkpoint));
         setCurrent(resumed);
         schedule(resumed);
+    }
+
+    /** Creates an interrupted membership change again, without starting it. */
+    private ResumableOperation restore(OperationCheckpoint checkpoint) {
+        // The operation has passed its gates before, so the operator has accepted any unavoidable outage.
+        OperationRequest request = OperationRequest.of(checkpoint.kind())
+                .withOverrides(checkpoint.overrides())
+                .withAcceptLoss(checkpoint.acceptLoss())
+                .withAllowOutage(true);
+        return (ResumableOperation) createOperation(
+                checkpoint,
+                request,
+                Duration.ZERO,
+                localEtcd.nodeOf(checkpoint),
+                track(checkpoint).events());
+    }
+
+    /** Returns the entry of an interrupted operation, which is created if the history has lost it. */
+    private TrackedOperation track(OperationCheckpoint checkpoint) {
+        return find(checkpoint.operationId()).orElseGet(() -> {
+            String memberName = localEtcd.nodeOf(checkpoint).memberName();
+            TrackedOperation tracked =
+                    new TrackedOperation(new OperationEvents(checkpoint, memberName, heartbeat, time), null, null);
+            history.add(tracked.events(), null);
+            addFirst(tracked);
+            return tracked;
+        });
     }
 
     /** Publishes the outcome of the operations that an agent restart interrupted. */

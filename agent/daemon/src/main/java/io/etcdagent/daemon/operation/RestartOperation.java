@@ -9,27 +9,12 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** Stops etcd, runs an optional hook, starts etcd, and waits until the member is healthy. */
-final class RestartOperation extends Operation {
+public final class RestartOperation extends Operation {
 
-    private final OperationGates gates;
-    private final LocalEtcd localEtcd;
-    private final MemberLifecycle lifecycle;
-    private final HookRunner hookRunner;
-    private final SafeStop stop;
     private final @Nullable String hook;
 
-    RestartOperation(
-            OperationRun run,
-            OperationGates gates,
-            LocalEtcd localEtcd,
-            MemberLifecycle lifecycle,
-            HookRunner hookRunner) {
-        super(run);
-        this.gates = gates;
-        this.localEtcd = localEtcd;
-        this.lifecycle = lifecycle;
-        this.hookRunner = hookRunner;
-        this.stop = lifecycle.newStop(run, gates);
+    public RestartOperation(OperationRun run, OperationServices services) {
+        super(run, services);
         this.hook = run.request().hook();
     }
 
@@ -47,7 +32,7 @@ final class RestartOperation extends Operation {
             // Past the point of no return: etcd is started again even if the stop or the hook fails.
             Optional<String> failure = stop.stopEtcd();
             if (failure.isEmpty() && hook != null) {
-                failure = hookRunner.run(run, hook);
+                failure = services.hookRunner().run(run, hook);
             }
             return lifecycle.startAndVerify(run, failure.orElse(null));
         } catch (OperationAbortedException e) {
@@ -59,7 +44,7 @@ final class RestartOperation extends Operation {
 
     @Override
     protected OperationResult dryRun() {
-        return findEarlyResult().orElseGet(() -> dryRun(gates));
+        return findEarlyResult().orElseGet(super::dryRun);
     }
 
     /**
@@ -74,7 +59,7 @@ final class RestartOperation extends Operation {
             return Optional.empty();
         }
         try {
-            return hookRunner.hooks().skipReason(hook).map(RestartOperation::skipped);
+            return services.hookRunner().hooks().skipReason(hook).map(RestartOperation::skipped);
         } catch (UnitException e) {
             return Optional.of(OperationAbortedException.failed(e).toResult(OperationKind.RESTART));
         }

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Phase;
@@ -24,6 +25,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -56,7 +58,7 @@ public final class SafeStop {
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(1);
 
     private final OperationRun run;
-    private final OperationGates gates;
+    private final Function<GateStage, List<GateView>> gates;
     private final RestartLock lock;
     private final LocalEtcd localEtcd;
     private final MemberLifecycle lifecycle;
@@ -71,21 +73,14 @@ public final class SafeStop {
     /** When the latest gate check expires. */
     private @Nullable Deadline checkDeadline;
 
-    SafeStop(
-            OperationRun run,
-            OperationGates gates,
-            RestartLock lock,
-            LocalEtcd localEtcd,
-            MemberLifecycle lifecycle,
-            ClusterObserver observer,
-            EtcdConnections connections) {
+    SafeStop(OperationRun run, OperationServices services, Function<GateStage, List<GateView>> gates) {
         this.run = run;
         this.gates = gates;
-        this.lock = lock;
-        this.localEtcd = localEtcd;
-        this.lifecycle = lifecycle;
-        this.observer = observer;
-        this.connections = connections;
+        this.lock = services.coordination().lock();
+        this.localEtcd = services.localEtcd();
+        this.lifecycle = services.lifecycle();
+        this.observer = services.observer();
+        this.connections = services.connections();
     }
 
     /** Runs all steps from {@link #acquireLock} to {@link #writeRecord}. */
@@ -99,6 +94,13 @@ public final class SafeStop {
 
     /** Joins the queue for the restart lock and blocks until this operation holds it. */
     public void acquireLock() throws OperationAbortedException, InterruptedException {
+        if (localEtcd.latestView().servingVoters().isEmpty()) {
+            // A request for the lock would only time out.
+            List<GateView> failedGates = Gate.failed(gates.apply(GateStage.withoutLock(run)));
+            if (failedGates.stream().anyMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE))) {
+                throw OperationAbortedException.refused(failedGates);
+            }
+        }
         run.enterPhase(Phase.QUEUE, "requesting the restart lock");
         try {
             awaitLock();
@@ -107,7 +109,7 @@ public final class SafeStop {
                 throw OperationAbortedException.failed(e);
             }
             // The usual cause is a lost quorum, so report the failed gates, which are more informative than a timeout.
-            List<GateView> failedGates = Gate.failed(gates.dryRun(run.request()));
+            List<GateView> failedGates = Gate.failed(gates.apply(GateStage.withoutLock(run)));
             throw failedGates.isEmpty()
                     ? OperationAbortedException.failed(e)
                     : OperationAbortedException.refused(e.getMessage(), failedGates);
@@ -156,7 +158,7 @@ public final class SafeStop {
                 .withBackoffFrom(INITIAL_GATE_POLL_INTERVAL)
                 .poll(
                         run.time().after(run.gateTimeout()),
-                        () -> gates.evaluateUnderLock(run, claim(), false),
+                        () -> gates.apply(new GateStage(run.request(), run, claim(), false)),
                         latest -> Gate.failed(latest).isEmpty() || run.isCanceled(),
                         latest -> run.events().reportWaiting(Gate.failed(latest)));
         List<GateView> failedGates = Gate.failed(results);
@@ -302,7 +304,7 @@ public final class SafeStop {
     /** Evaluates all gates again, after the disruption record was written. */
     public void recheck() throws OperationAbortedException {
         checkDeadline = run.time().after(MAX_CHECK_AGE);
-        List<GateView> failedGates = Gate.failed(gates.evaluateUnderLock(run, claim(), true));
+        List<GateView> failedGates = Gate.failed(gates.apply(new GateStage(run.request(), run, claim(), true)));
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
         }
@@ -370,6 +372,15 @@ public final class SafeStop {
             run.timerRenewal().arm();
         }
         return failure;
+    }
+
+    /** Stops etcd before the point of no return, for an operation that has to see its final data. */
+    public void stopEtcdOrAbort() throws OperationAbortedException, InterruptedException {
+        try {
+            lifecycle.stopEtcd();
+        } catch (UnitException e) {
+            throw OperationAbortedException.failed("Cannot stop etcd", e);
+        }
     }
 
     /**

@@ -18,19 +18,12 @@ import org.slf4j.LoggerFactory;
  * is its only gate. The operation works without a quorum, because the quorum may depend on this member. It cannot be
  * canceled, because canceling would leave the member down.
  */
-final class StartOperation extends Operation {
+public final class StartOperation extends Operation {
 
     private static final Logger log = LoggerFactory.getLogger(StartOperation.class);
 
-    private final LocalEtcd localEtcd;
-    private final ClusterObserver observer;
-    private final MemberLifecycle lifecycle;
-
-    StartOperation(OperationRun run, LocalEtcd localEtcd, ClusterObserver observer, MemberLifecycle lifecycle) {
-        super(run);
-        this.localEtcd = localEtcd;
-        this.observer = observer;
-        this.lifecycle = lifecycle;
+    public StartOperation(OperationRun run, OperationServices services) {
+        super(run, services);
     }
 
     @Override
@@ -53,9 +46,8 @@ final class StartOperation extends Operation {
     }
 
     @Override
-    protected OperationResult dryRun() {
-        enterDryRun();
-        return dryRunResult(List.of(checkPreflight(observer.observe())));
+    protected List<GateView> checkGates(GateStage stage) {
+        return List.of(checkPreflight(observer.observe()));
     }
 
     private GateView checkPreflight(HealthObservation observation) {

@@ -12,19 +12,10 @@ import java.util.Optional;
  * etcd in the meantime. The restart lock is released, so requests to stop other members are refused because of the
  * disruption record instead of being queued.
  */
-final class StopOperation extends Operation {
+public final class StopOperation extends Operation {
 
-    private final OperationGates gates;
-    private final LocalEtcd localEtcd;
-    private final MemberLifecycle lifecycle;
-    private final SafeStop stop;
-
-    StopOperation(OperationRun run, OperationGates gates, LocalEtcd localEtcd, MemberLifecycle lifecycle) {
-        super(run);
-        this.gates = gates;
-        this.localEtcd = localEtcd;
-        this.lifecycle = lifecycle;
-        this.stop = lifecycle.newStop(run, gates);
+    public StopOperation(OperationRun run, OperationServices services) {
+        super(run, services);
     }
 
     @Override
@@ -60,10 +51,5 @@ final class StopOperation extends Operation {
         } finally {
             stop.releaseLock();
         }
-    }
-
-    @Override
-    protected OperationResult dryRun() {
-        return dryRun(gates);
     }
 }

@@ -498,10 +498,7 @@ class CrashRecoveryIT {
 
     private OperationResult resumeRecovery(OperationCheckpoint checkpoint, TestEngine engine)
             throws InterruptedException {
-        return engine.newProcedures()
-                .get(OperationKind.RECOVER)
-                .create(engine.newRun(checkpoint))
-                .run();
+        return engine.newOperation(checkpoint).run();
     }
 
     private OperationRun newRecoveryRun() {

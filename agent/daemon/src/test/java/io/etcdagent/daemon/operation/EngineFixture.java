@@ -91,8 +91,8 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
     }
 
     /** Writes the disruption record of an agent that crashed in the given phase of operation op-1. */
-    void writeRecord(OperationKind kind, Phase phase) throws EtcdException {
-        Disruption disruption = new Disruption(
+    static Disruption disruption(OperationKind kind, Phase phase) {
+        return new Disruption(
                 "op-1",
                 kind,
                 NODE.cluster().hex(),
@@ -103,7 +103,12 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
                 "test",
                 REQUESTER,
                 STARTED_AT);
-        etcd().commit(Transaction.begin().put(KEYS.disruption(), VersionedJson.write(disruption)), callTimeout);
+    }
+
+    void writeRecord(OperationKind kind, Phase phase) throws EtcdException {
+        etcd().commit(
+                        Transaction.begin().put(KEYS.disruption(), VersionedJson.write(disruption(kind, phase))),
+                        callTimeout);
     }
 
     void removeRecord() throws EtcdException {

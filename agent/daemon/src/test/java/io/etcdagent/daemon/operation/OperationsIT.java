@@ -164,7 +164,7 @@ class OperationsIT {
 
     /** The quorum may be permanently lost, in which case a rebuild is the only remedy. */
     @Test
-    void checkAdmissible_recoveryWaitingForQuorum_allowsRebuild() throws Exception {
+    void submit_recoveryWaitingForQuorum_allowsRebuild() throws Exception {
         memberListAge = Duration.ofMinutes(5);
         observationLatch.countDown();
         try (Operations operations = startWithInterruptedRecovery(new SystemTime())) {
@@ -173,15 +173,16 @@ class OperationsIT {
                     TIMEOUT,
                     () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
 
-            operations.checkAdmissible(request(OperationKind.REBUILD));
-
             assertEquals(Optional.empty(), operations.current());
+            assertEquals(
+                    OperationKind.REBUILD,
+                    submitDryRun(operations, OperationKind.REBUILD).kind());
         }
     }
 
     /** The new data may be corrupt, in which case a rebuild from a backup is the only remedy. */
     @Test
-    void checkAdmissible_rebuildWaitingForEtcd_allowsAnotherRebuild() throws Exception {
+    void submit_rebuildWaitingForEtcd_allowsAnotherRebuild() throws Exception {
         observationLatch.countDown();
         try (Operations operations = startWithCheckpoint(OperationKind.REBUILD, Phase.START, new SystemTime())) {
             Await.until(
@@ -189,18 +190,19 @@ class OperationsIT {
                     TIMEOUT,
                     () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
 
-            operations.checkAdmissible(request(OperationKind.REBUILD));
-
             assertEquals(Optional.empty(), operations.current());
+            assertEquals(
+                    OperationKind.REBUILD,
+                    submitDryRun(operations, OperationKind.REBUILD).kind());
         }
     }
 
     @Test
-    void checkAdmissible_rightAfterCleanup_waitsInsteadOfRefusing() throws Exception {
+    void submit_rightAfterCleanup_waitsInsteadOfRefusing() throws Exception {
         observationLatch.countDown();
         store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.SNAPSHOT, null, null));
         try (Operations operations = startIdle(fixture.newEngine(unit, this::observe, store, new SystemTime()))) {
-            operations.checkAdmissible(request(OperationKind.RESTART));
+            submitDryRun(operations, OperationKind.RESTART);
 
             assertEquals(new PendingWork.None(), operations.pendingWork());
         }
@@ -216,6 +218,7 @@ class OperationsIT {
         store.checkpoint = Optional.of(checkpoint(kind, phase, null, null));
         Operations operations = EngineFixture.unreachable(connections, CALL_TIMEOUT)
                 .newEngine(unit, this::observe, store, time)
+                .withConfiguredMember(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)))
                 .newOperations(directory);
         operations.start();
         return operations;
@@ -227,6 +230,12 @@ class OperationsIT {
         operations.start();
         Await.until("crash recovery has run", TIMEOUT, operations::hasCheckedPendingWork);
         return operations;
+    }
+
+    private static OperationView submitDryRun(Operations operations, OperationKind kind)
+            throws RequestRefusedException {
+        return operations.submit(
+                request(kind).withDryRun(true), EngineFixture.REQUESTER, Duration.ZERO, Optional.empty());
     }
 
     /** Returns an observation without a member list. */

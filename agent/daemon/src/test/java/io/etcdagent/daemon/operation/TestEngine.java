@@ -8,6 +8,7 @@ import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
@@ -18,14 +19,14 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.HighWaterMark;
-import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
-import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
-import io.etcdagent.daemon.operation.replace.RebuildProcedure;
-import io.etcdagent.daemon.operation.replace.RecoverProcedure;
+import io.etcdagent.daemon.operation.replace.PeerCheck;
+import io.etcdagent.daemon.operation.replace.ReplacementServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.FakeUnit;
@@ -68,7 +69,9 @@ public final class TestEngine {
                 observation -> EvidenceFixture.of(3).assess(),
                 (intent, endedOperation) -> List.of(),
                 () -> Optional.ofNullable(configuredMember),
-                () -> Optional.of(EngineFixture.NODE));
+                () -> Optional.of(EngineFixture.NODE),
+                () -> ClusterFixture.of(3).cluster(),
+                EngineFixture.NODE.host());
         this.coordination = new Coordination(
                 new RestartLock(etcd, EngineFixture.KEYS, time, Duration.ofSeconds(30), fixture.callTimeout()),
                 new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
@@ -115,10 +118,23 @@ public final class TestEngine {
         return coordination.record();
     }
 
-    Procedures newProcedures() {
-        Keys keys = EngineFixture.KEYS;
+    public OperationServices services() {
         EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
         GateCheck gates = new GateCheck(localEtcd, observer, coordination);
+        return new OperationServices(
+                localEtcd,
+                observer,
+                connections,
+                client,
+                EngineFixture.KEYS,
+                coordination,
+                lifecycle,
+                gates,
+                hookRunner);
+    }
+
+    public OperationCatalog newCatalog() {
+        Keys keys = EngineFixture.KEYS;
         OtherClusterDetector otherClusters = new OtherClusterDetector(
                 connections,
                 List.of(),
@@ -134,58 +150,34 @@ public final class TestEngine {
                 () -> OptionalLong.of(Long.MAX_VALUE),
                 member -> OptionalLong.empty(),
                 endpoint -> Optional.of(false));
-        return new Procedures(
-                localEtcd,
-                observer,
-                lifecycle,
-                gates,
-                hookRunner,
-                List.of(
-                        new RecoverProcedure(
-                                localEtcd,
-                                observer,
-                                connections,
-                                coordination,
-                                lifecycle,
-                                gates,
-                                client,
-                                memberData,
-                                FakeStagingEtcd.UNAVAILABLE,
-                                restoredData,
-                                new DataInspector(Optional::empty, connections, keys, id -> HighWaterMark.NONE),
-                                Optional::empty),
-                        new RebuildProcedure(
-                                localEtcd,
-                                observer,
-                                connections,
-                                coordination,
-                                lifecycle,
-                                restoredData,
-                                otherClusters,
-                                Optional::empty,
-                                clusterId -> HighWaterMark.NONE,
-                                keys),
-                        new DefragmentProcedure(localEtcd, lifecycle, gates, storage),
-                        new NospaceProcedure(
-                                localEtcd,
-                                observer,
-                                connections,
-                                coordination.lock(),
-                                gates,
-                                TIMEOUT,
-                                client,
-                                storage,
-                                keys)));
+        RollbackDetector rollbacks = new RollbackDetector(
+                Path.of("/nonexistent"),
+                localEtcd.unit(),
+                member -> false,
+                connections,
+                keys.highWaterMarks(),
+                localEtcd.host(),
+                time);
+        return new OperationCatalog(
+                services(),
+                new ReplacementServices(
+                        memberData,
+                        FakeStagingEtcd.UNAVAILABLE,
+                        restoredData,
+                        new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),
+                        new PeerCheck(Optional.empty(), new Network(), time),
+                        cluster -> localEtcd.runPreflight(),
+                        otherClusters,
+                        rollbacks,
+                        cluster -> coordination.record()),
+                storage);
     }
 
     Operations newOperations(Path historyDirectory) {
         return new Operations(
-                localEtcd,
-                coordination,
-                lifecycle,
-                hookRunner,
+                services(),
+                newCatalog()::specOf,
                 () -> EngineFixture.BOOT_ID,
-                newProcedures(),
                 new OperationHistory(historyDirectory, time),
                 kind -> event -> {},
                 time);
@@ -197,14 +189,16 @@ public final class TestEngine {
 
     CrashRecovery newCrashRecovery() {
         return new CrashRecovery(
-                localEtcd.unit(),
-                coordination,
-                lifecycle,
-                hookRunner,
-                newProcedures(),
+                services(),
+                checkpoint -> ((ResumableOperation) newOperation(checkpoint)).cleanUp(),
                 () -> Optional.of(EngineFixture.BOOT_ID),
                 new Heartbeat(time::nanos),
                 time);
+    }
+
+    /** Returns the operation that continues from the checkpoint. */
+    public Operation newOperation(OperationCheckpoint checkpoint) {
+        return newCatalog().specOf(checkpoint.kind()).factory().apply(newRun(checkpoint));
     }
 
     /** Returns a run that continues from the checkpoint. */

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.simulation;
 
-import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -374,7 +373,9 @@ class AdviceSimulationTest {
             cluster.fixture.await(
                     "the start has given up", () -> operations.current().isEmpty());
 
-            assertDoesNotThrow(() -> operations.checkAdmissible(OperationRequest.of(OperationKind.RECOVER)));
+            assertTrue(cluster.fixture
+                    .submit(host, OperationRequest.of(OperationKind.RECOVER).withDryRun(true))
+                    .isPresent());
         });
     }
 

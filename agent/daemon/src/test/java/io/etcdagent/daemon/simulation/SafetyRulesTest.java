@@ -242,7 +242,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/GateCheck",
-                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), overrides(request)));",
+                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides()));",
                             "")),
             new Rule(
                     "a harmful start is refused",
@@ -401,8 +401,8 @@ class SafetyRulesTest {
                     Simulation.INSTALLATION,
                     new Mutation(
                             "operation/replace/RecoverOperation",
-                            "blockStartIfEmpty(); takeSnapshot();",
-                            "blockStartIfEmpty();")),
+                            "takeSnapshot(); writeOrReuseRecord();",
+                            "writeOrReuseRecord();")),
             new Rule(
                     "the record is held while the members change",
                     Simulation.JOIN_PATH,
@@ -438,8 +438,8 @@ class SafetyRulesTest {
                     Simulation.INSTALLATION,
                     new Mutation(
                             "operation/replace/MemberReplacement",
-                            "extension.beforeBootstrap();",
-                            "extension.beforeBootstrap(); data.moveAside(run.checkpoint().oldDataSuffix());")),
+                            "beforeBootstrap(); bootstrap(data, initialCluster);",
+                            "beforeBootstrap(); data.moveAside(run.checkpoint().oldDataSuffix()); bootstrap(data, initialCluster);")),
             new Rule(
                     "the installation is checkpointed after the new data is complete",
                     Simulation.INTERRUPTED_BOOTSTRAP,
@@ -476,9 +476,7 @@ class SafetyRulesTest {
                     "a resumed recovery checks that the member is still dead",
                     Simulation.REVIVED_MEMBER,
                     new Mutation(
-                            "operation/replace/RecoverOperation",
-                            "phase == Phase.REMOVE ? recheckRemoval() : Optional.empty()",
-                            "Optional.empty()")),
+                            "operation/replace/RecoverOperation", "run.checkpoint().phase() != Phase.REMOVE", "true")),
             new Rule(
                     "a resumed join checks that the member is still dead",
                     Simulation.REVIVED_MEMBER,
@@ -549,7 +547,7 @@ class SafetyRulesTest {
             new Rule(
                     "an undone rebuild does not start a member that was down",
                     Simulation.RETURNING_QUORUM,
-                    new Mutation("operation/replace/ReplacementProcedure", "&& !run.mustStayStopped()", "")),
+                    new Mutation("operation/ResumableOperation", "&& !run.mustStayStopped()", "")),
             new Rule(
                     "a rebuild bumps the revision",
                     Simulation.UNNOTICED_LAG,
@@ -601,7 +599,7 @@ class SafetyRulesTest {
                     "a defragmentation needs room for a copy",
                     Simulation.LARGE_DATABASE,
                     new Mutation(
-                            "operation/maintenance/DefragmentProcedure",
+                            "operation/maintenance/DefragmentOperation",
                             "storage.localFree().get()",
                             "java.util.OptionalLong.of(Long.MAX_VALUE)")),
             new Rule(

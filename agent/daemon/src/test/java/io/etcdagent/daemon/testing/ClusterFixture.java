@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
-import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.Alarm;
@@ -422,9 +422,8 @@ public final class ClusterFixture {
         return new HealthObservation(cluster(), unit, unitFailure, Instant.EPOCH);
     }
 
-    public StopGates.StopContext stopContext() {
-        return new StopGates.StopContext(
-                observation(), lock, record, configured, expectedMember, allowOutage, MANUAL_COMMANDS);
+    public GateInput stopContext() {
+        return new GateInput(observation(), lock, record, configured, expectedMember, allowOutage, MANUAL_COMMANDS);
     }
 
     public RecoverGates.RecoverContext recoverContext() {

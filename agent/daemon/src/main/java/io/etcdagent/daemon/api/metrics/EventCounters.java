@@ -1,14 +1,8 @@
 package io.etcdagent.daemon.api.metrics;
 
-import io.etcdagent.daemon.decision.gates.ClearAlarmGates;
-import io.etcdagent.daemon.decision.gates.Gate;
-import io.etcdagent.daemon.decision.gates.RebuildGates;
-import io.etcdagent.daemon.decision.gates.RecoverGates;
-import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram.Bucket;
-import io.etcdagent.daemon.operation.rollout.RolloutPlanner;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
@@ -26,7 +20,6 @@ import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.stream.DoubleStream;
-import java.util.stream.Stream;
 
 /**
  * Counts operations and gate refusals since the agent started, and measures the wait and hold times of the restart
@@ -77,17 +70,9 @@ public final class EventCounters {
                 }
             }
         }
-        Stream.of(
-                        Gate.ids(StopGates.GATES),
-                        Set.of(GateId.PEER_TLS),
-                        Set.of(GateId.DISK_SPACE),
-                        Set.of(GateId.LOSS_ACCEPTED),
-                        Gate.ids(RecoverGates.GATES),
-                        Gate.ids(RebuildGates.GATES),
-                        Gate.ids(ClearAlarmGates.GATES),
-                        RolloutPlanner.gateIds())
-                .flatMap(Set::stream)
-                .forEach(gate -> increment(0, REFUSALS, gate.wireName()));
+        for (GateId gate : GateId.values()) {
+            increment(0, REFUSALS, gate.wireName());
+        }
     }
 
     private synchronized void increment(long delta, String metric, String... labels) {

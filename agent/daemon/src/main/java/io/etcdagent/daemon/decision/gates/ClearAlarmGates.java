@@ -1,13 +1,11 @@
 package io.etcdagent.daemon.decision.gates;
 
-import static io.etcdagent.daemon.decision.gates.Gate.hard;
 import static io.etcdagent.daemon.decision.gates.GateMessages.SHOW_ALARMS;
-import static io.etcdagent.daemon.decision.gates.GateMessages.SHOW_LOCK;
-import static io.etcdagent.daemon.decision.gates.GateMessages.join;
 import static io.etcdagent.daemon.decision.gates.GateMessages.joinSentences;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
+import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -25,28 +23,24 @@ import java.util.Set;
  */
 public final class ClearAlarmGates {
 
-    /** The gates in display order. */
-    public static final List<Gate<NospaceContext>> GATES = List.of(
-            hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
-            hard(GateId.NOSPACE_ACTIVE, context -> noSpaceAlarm(context.cluster())),
-            hard(GateId.NO_OTHER_ALARM, context -> noOtherAlarm(context.cluster())),
-            hard(GateId.ALL_MEMBERS_HEALTHY, context -> allMembersHealthy(context.cluster())),
-            hard(GateId.NO_OTHER_DISRUPTION, context -> StopGates.noOtherDisruption(context.record())),
-            hard(GateId.LOCK_FREE, context -> lockFree(context.lockQueue())));
-
     private ClearAlarmGates() {}
 
     /**
-     * The input of the NOSPACE gates.
-     *
-     * @param cluster a fresh observation of all members
-     * @param lockQueue descriptions of the lock's holder and waiters; empty if the queue could not be read
+     * Evaluates every gate in order, or only the first one if the cluster is unreachable. The lock must be free, because
+     * an operation that waits for it would proceed as soon as the alarm is cleared.
      */
-    public record NospaceContext(ClusterView cluster, Optional<List<String>> lockQueue, RecordState record) {}
-
-    /** Evaluates every gate in order, or only the first one if the cluster is unreachable. */
-    public static List<GateView> check(NospaceContext context) {
-        return Gate.check(findReadError(context.cluster()).isEmpty() ? GATES : GATES.subList(0, 1), context, Set.of());
+    public static List<GateView> check(ClusterView cluster, LockState lock, RecordState record) {
+        GateView reachable = clusterReachable(cluster).toView(GateId.CLUSTER_REACHABLE);
+        if (!reachable.passed()) {
+            return List.of(reachable);
+        }
+        return Gate.pruneCauses(List.of(
+                reachable,
+                noSpaceAlarm(cluster).toView(GateId.NOSPACE_ACTIVE),
+                StopGates.noAlarm(cluster, Set.of("NOSPACE")).toView(GateId.NO_ALARM),
+                allMembersHealthy(cluster).toView(GateId.ALL_MEMBERS_HEALTHY),
+                StopGates.noOtherDisruption(record).toView(GateId.NO_OTHER_DISRUPTION),
+                StopGates.lockAvailable(lock).toView(GateId.LOCK_AVAILABLE)));
     }
 
     private static Optional<String> findReadError(ClusterView cluster) {
@@ -64,21 +58,6 @@ public final class ClearAlarmGates {
         return cluster.alarms().stream().anyMatch(ClearAlarmGates::isNoSpace)
                 ? pass("A NOSPACE alarm is active.")
                 : fail("No NOSPACE alarm is active, so there is nothing to clear.", SHOW_ALARMS);
-    }
-
-    private static GateResult noOtherAlarm(ClusterView cluster) {
-        List<Alarm> otherAlarms =
-                cluster.alarms().stream().filter(alarm -> !isNoSpace(alarm)).toList();
-        if (otherAlarms.isEmpty()) {
-            return pass("No other alarm is active.");
-        }
-        return fail(
-                "Other active alarms: "
-                        + join(
-                                otherAlarms,
-                                alarm -> alarm.kind() + " on " + alarm.member().hex()) + ".",
-                "This command never disarms other alarms. A member with corrupt data must be replaced.",
-                SHOW_ALARMS);
     }
 
     public static boolean isNoSpace(Alarm alarm) {
@@ -100,18 +79,5 @@ public final class ClearAlarmGates {
             problems.add("The member list is not confirmed by a quorum");
         }
         return problems.isEmpty() ? pass("All members are serving.") : fail(joinSentences(problems));
-    }
-
-    /**
-     * Passes if the lock is not in use. An operation waiting for the lock would proceed as soon as the alarm is
-     * cleared.
-     */
-    private static GateResult lockFree(Optional<List<String>> queue) {
-        if (queue.isEmpty()) {
-            return fail("Cannot read the queue of the restart lock.", SHOW_LOCK);
-        }
-        return queue.get().isEmpty()
-                ? pass("The restart lock is free.")
-                : fail("The restart lock is in use: " + String.join(", ", queue.get()) + ".", SHOW_LOCK);
     }
 }

@@ -44,15 +44,6 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
                 .toList();
     }
 
-    public static <C> Set<GateId> ids(List<Gate<C>> gates) {
-        return gates.stream().map(Gate::id).collect(Collectors.toUnmodifiableSet());
-    }
-
-    /** Returns the IDs of the soft gates. */
-    public static <C> Set<GateId> overridable(List<Gate<C>> gates) {
-        return ids(gates.stream().filter(gate -> !gate.hard()).toList());
-    }
-
     public static List<GateView> failed(List<GateView> results) {
         return results.stream().filter(gate -> !gate.passed()).toList();
     }

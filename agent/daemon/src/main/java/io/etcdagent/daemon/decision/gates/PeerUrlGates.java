@@ -5,7 +5,6 @@ import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
 import io.etcdagent.daemon.decision.advice.Steps;
-import io.etcdagent.daemon.decision.gates.StopGates.StopContext;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport.PeerSettings;
@@ -21,7 +20,6 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeSet;
 
 /** The gates for changing the local member's peer URLs. These are the restart gates plus checks of the new URLs. */
 public final class PeerUrlGates {
@@ -35,19 +33,13 @@ public final class PeerUrlGates {
 
     private PeerUrlGates() {}
 
-    public static Set<GateId> overridable() {
-        Set<GateId> gateIds = new TreeSet<>(Gate.overridable(StopGates.GATES));
-        gateIds.add(GateId.PEER_LISTENER);
-        return gateIds;
-    }
-
     /**
      * Evaluates all gates.
      *
      * @param preflight the preflight report for etcd's next start, including whether the peer certificate covers the
      *     new URLs
      */
-    public static List<GateView> check(StopContext context, PreflightReport preflight, Set<GateId> overrides) {
+    public static List<GateView> check(GateInput context, PreflightReport preflight, Set<GateId> overrides) {
         ClusterView cluster = context.observation().cluster();
         List<GateView> gates = new ArrayList<>(Gate.check(stopGates(context), context, overrides));
         gates.add(peerUrl(cluster, preflight.peerSettings()).toView(GateId.PEER_URL));
@@ -61,7 +53,7 @@ public final class PeerUrlGates {
         return Gate.pruneCauses(gates);
     }
 
-    private static List<Gate<StopContext>> stopGates(StopContext context) {
+    private static List<Gate<GateInput>> stopGates(GateInput context) {
         ClusterView cluster = context.observation().cluster();
         boolean serving = cluster.localMember().map(cluster::isServing).orElse(true);
         return StopGates.GATES.stream()
@@ -70,7 +62,7 @@ public final class PeerUrlGates {
                 .toList();
     }
 
-    private static Gate<StopContext> adapt(Gate<StopContext> gate) {
+    private static Gate<GateInput> adapt(Gate<GateInput> gate) {
         if (gate.id() == GateId.CLUSTER_REACHABLE) {
             // A split ends when the other hosts join, which they cannot while the only member has a wrong address.
             return Gate.hard(gate.id(), context -> {

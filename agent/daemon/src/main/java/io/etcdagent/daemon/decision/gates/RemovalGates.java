@@ -37,7 +37,7 @@ public final class RemovalGates {
             hard(GateId.MEMBER_IDENTIFIED, RemovalGates::remoteMemberIdentified),
             hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.unit()))),
             soft(GateId.HOST_LOST, context -> context.evaluate(RemovalGates::hostLost)),
-            hard(GateId.REMAINING_QUORUM, context -> context.evaluate(RemovalGates::remainingQuorum)),
+            hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluate(RemovalGates::remainingQuorum)),
             hard(GateId.NO_ALARM, context -> context.evaluate(RemovalGates::acceptsWrites)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())));
@@ -46,7 +46,7 @@ public final class RemovalGates {
     public static final List<Gate<RemovalContext>> LEAVE = List.of(
             hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, RemovalGates::memberIdentified),
-            hard(GateId.REMAINING_QUORUM, context -> context.evaluate(RemovalGates::remainingQuorum)),
+            hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluate(RemovalGates::remainingQuorum)),
             soft(GateId.OTHERS_HEALTHY, context -> context.evaluate(RemovalGates::othersHealthy)),
             soft(GateId.NO_ALARM, context -> StopGates.noAlarm(context.cluster(), Set.of())),
             hard(GateId.ONE_LEADER, context -> context.evaluate(StopGates::oneLeader)),
@@ -67,6 +67,15 @@ public final class RemovalGates {
      */
     public record RemovalContext(
             ClusterView cluster, String nameOrId, LockState lock, RecordState record, String unit) {
+
+        public static RemovalContext of(GateInput input, String nameOrId) {
+            return new RemovalContext(
+                    input.cluster(),
+                    nameOrId,
+                    input.lock(),
+                    input.record(),
+                    input.manualCommands().unit());
+        }
 
         /** Evaluates a gate on the members that would remain, and fails if they cannot be determined. */
         private GateResult evaluate(Function<OtherMembers, GateResult> evaluator) {
@@ -189,7 +198,7 @@ public final class RemovalGates {
 
     private static GateResult othersHealthy(OtherMembers others) {
         GateResult result = StopGates.othersHealthy(others);
-        return result.passed() ? result : result.withCause(GateId.REMAINING_QUORUM);
+        return result.passed() ? result : result.withCause(GateId.QUORUM_AFTER_STOP);
     }
 
     /** A variant of the stop gate for operations that may reuse the disruption record of the affected member. */

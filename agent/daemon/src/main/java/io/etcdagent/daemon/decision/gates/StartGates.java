@@ -85,10 +85,6 @@ public final class StartGates {
         this.nanoClock = nanoClock;
     }
 
-    public static Set<GateId> overridable() {
-        return OVERRIDABLE;
-    }
-
     /** Evaluates every gate in order on a fresh observation. */
     public List<GateView> check(HealthObservation observation) {
         ClusterView cluster = observation.cluster();

@@ -13,7 +13,6 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
@@ -34,7 +33,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.Function;
 
 /**
  * The gates for stopping the local etcd. They evaluate the other members, so an unhealthy local member may be restarted
@@ -44,7 +42,7 @@ import java.util.function.Function;
 public final class StopGates {
 
     /** The gates in display order. */
-    public static final List<Gate<StopContext>> GATES = List.of(
+    public static final List<Gate<GateInput>> GATES = List.of(
             hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.manualCommands())),
             hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
             hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
@@ -69,37 +67,6 @@ public final class StopGates {
     private static final long MAX_LAG = 1000;
 
     private StopGates() {}
-
-    /**
-     * The input of the stop gates.
-     *
-     * @param observation a fresh observation of the unit and the members
-     * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
-     * @param expectedMemberId the member for which the operation was requested; empty in a dry run
-     * @param allowOutage whether the operator accepts an outage of a cluster with one or two voters
-     */
-    public record StopContext(
-            HealthObservation observation,
-            LockState lock,
-            RecordState record,
-            Optional<ConfiguredMember> configuredMember,
-            Optional<MemberId> expectedMemberId,
-            boolean allowOutage,
-            ManualCommands manualCommands) {
-
-        private ClusterView cluster() {
-            return observation.cluster();
-        }
-
-        /** Evaluates a gate on the other members, and fails if they cannot be determined. */
-        private GateResult evaluateOthers(Function<OtherMembers, GateResult> evaluator) {
-            Optional<Member> local = cluster().localMember();
-            if (local.isEmpty()) {
-                return fail("Cannot determine the other members.").withCause(GateId.CLUSTER_REACHABLE);
-            }
-            return evaluator.apply(new OtherMembers(cluster().members().orElseThrow(), local, cluster()));
-        }
-    }
 
     /** The state of the restart lock, relative to the operation that checks the gates. */
     public sealed interface LockState {
@@ -445,7 +412,7 @@ public final class StopGates {
      * other gates exclude the member at the local endpoint. If the endpoint pointed to a remote member, the stop would
      * take down a member that those gates had counted toward the quorum.
      */
-    private static GateResult sameMember(OtherMembers others, StopContext context) {
+    private static GateResult sameMember(OtherMembers others, GateInput context) {
         ClusterView cluster = context.cluster();
         MemberId localId = others.local().orElseThrow().id();
         String label = cluster.label(localId);

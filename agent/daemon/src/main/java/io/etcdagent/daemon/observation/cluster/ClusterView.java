@@ -220,6 +220,11 @@ public record ClusterView(
         return statuses().mapToLong(MemberStatus::raftIndex).max().orElse(0);
     }
 
+    /** Returns the size of the largest database file in bytes, or 0 if no member responded. */
+    public long maxDbSize() {
+        return statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
+    }
+
     /** Returns the leader's commit index, or empty if no member reports itself as leader. */
     public Optional<Long> leaderCommitIndex() {
         return statuses()

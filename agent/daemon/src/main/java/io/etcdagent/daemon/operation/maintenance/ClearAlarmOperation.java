@@ -4,26 +4,22 @@ import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.gates.ClearAlarmGates;
 import io.etcdagent.daemon.decision.gates.DiskSpaceGate;
 import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.Transaction;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.operation.ClusterObserver;
-import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -51,7 +47,7 @@ import java.util.stream.Collectors;
  *
  * <p>If the agent crashes, the operation is not resumed, but it can be repeated on any node.
  */
-final class ClearAlarmOperation extends Operation {
+public final class ClearAlarmOperation extends Operation {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
@@ -68,15 +64,7 @@ final class ClearAlarmOperation extends Operation {
 
     private static final NextStep RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");
 
-    private final LocalEtcd localEtcd;
-    private final ClusterObserver observer;
-    private final EtcdConnections connections;
-    private final RestartLock lock;
-    private final GateCheck stopGates;
-    private final Duration verifyTimeout;
-    private final EtcdFailover etcd;
     private final StorageLimits storage;
-    private final String probeKey;
 
     /** The quota of the local member, read at the start of the operation. Assumed to be the same on all members. */
     private OptionalLong quota = OptionalLong.empty();
@@ -84,27 +72,9 @@ final class ClearAlarmOperation extends Operation {
     /** The disk space gate failures for members that need defragmentation but were skipped. */
     private final List<GateView> diskSpaceFailures = new ArrayList<>();
 
-    ClearAlarmOperation(
-            OperationRun run,
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            EtcdConnections connections,
-            RestartLock lock,
-            GateCheck stopGates,
-            Duration verifyTimeout,
-            EtcdFailover etcd,
-            StorageLimits storage,
-            String probeKey) {
-        super(run);
-        this.localEtcd = localEtcd;
-        this.observer = observer;
-        this.connections = connections;
-        this.lock = lock;
-        this.stopGates = stopGates;
-        this.verifyTimeout = verifyTimeout;
-        this.etcd = etcd;
+    public ClearAlarmOperation(OperationRun run, OperationServices services, StorageLimits storage) {
+        super(run, services);
         this.storage = storage;
-        this.probeKey = probeKey;
     }
 
     @Override
@@ -112,15 +82,13 @@ final class ClearAlarmOperation extends Operation {
         try {
             run.enterPhase(Phase.CHECK, "checking the gates");
             ClusterView initialCluster = requireGates();
+            OptionalLong configuredQuota = storage.quota().get();
+            quota = configuredQuota.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configuredQuota;
             reportPlan(initialCluster);
             long compactRevision = compact();
             int defragmentedCount = defragmentAll();
             if (!diskSpaceFailures.isEmpty()) {
-                long maxDbSize = initialCluster
-                        .statuses()
-                        .mapToLong(MemberStatus::dbSize)
-                        .max()
-                        .orElse(0);
+                long maxDbSize = initialCluster.maxDbSize();
                 Notice notice = notClearedNotice(
                                 "Some members may not have enough disk space to defragment.", defragmentedCount)
                         .withDetail("Free up disk space on those hosts, or raise the quota.");
@@ -175,29 +143,21 @@ final class ClearAlarmOperation extends Operation {
 
     // ---- gates ----
 
-    private List<GateView> failedGates(ClusterView cluster) {
-        return Gate.failed(ClearAlarmGates.check(new ClearAlarmGates.NospaceContext(
-                cluster,
-                cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
-                stopGates.recordState(cluster, disruption -> false))));
+    private GateInput collect() {
+        return services.gates().collect(GateStage.withoutLock(run));
     }
 
-    private Optional<List<String>> lockQueue() {
-        try {
-            return Optional.of(
-                    lock.queue().entries().stream().map(lock::describe).toList());
-        } catch (CoordinationException e) {
-            return Optional.empty();
-        }
+    private static List<GateView> failedGates(GateInput input) {
+        return Gate.failed(ClearAlarmGates.check(input.cluster(), input.lock(), input.record()));
     }
 
     private ClusterView requireGates() throws OperationAbortedException {
-        ClusterView cluster = observer.observeCluster();
-        List<GateView> failedGates = failedGates(cluster);
+        GateInput input = collect();
+        List<GateView> failedGates = failedGates(input);
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
         }
-        return cluster;
+        return input.cluster();
     }
 
     /**
@@ -205,13 +165,13 @@ final class ClearAlarmOperation extends Operation {
      * operation instead of refusing it.
      */
     private ClusterView recheckGates(int defragmentedCount) throws OperationAbortedException {
-        ClusterView cluster = observer.observeCluster();
-        List<GateView> failedGates = failedGates(cluster);
+        GateInput input = collect();
+        List<GateView> failedGates = failedGates(input);
         if (!failedGates.isEmpty()) {
             throw retryableFailure(
                     notClearedNotice("A gate failed during the operation.", defragmentedCount), failedGates);
         }
-        return cluster;
+        return input.cluster();
     }
 
     /** Returns the members in defragmentation order: by ID, with the leader last. Learners cannot be defragmented. */
@@ -232,12 +192,11 @@ final class ClearAlarmOperation extends Operation {
     private void reportPlan(ClusterView cluster) throws OperationAbortedException {
         long latestRevision;
         try {
-            latestRevision = etcd.call(CALL_TIMEOUT, EtcdConnection::revision);
+            latestRevision = services.etcd().call(CALL_TIMEOUT, EtcdConnection::revision);
         } catch (EtcdException e) {
             throw OperationAbortedException.failed(e);
         }
-        OptionalLong configuredQuota = storage.quota().get();
-        quota = configuredQuota.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configuredQuota;
+
         List<MemberObservation> members = votersLeaderLast(cluster);
         String alarms = cluster.alarms().stream()
                 .map(alarm -> alarm.kind() + " on " + cluster.label(alarm.member()))
@@ -247,7 +206,8 @@ final class ClearAlarmOperation extends Operation {
                 .map(observation -> observation.member().label())
                 .collect(Collectors.joining(", then "));
         if (run.request().dryRun()) {
-            run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configuredQuota));
+            run.reportProgress("alarms: " + alarms + "; quota: "
+                    + describeQuota(storage.quota().get()));
             run.reportProgress("database files: " + sizes);
             run.reportProgress("would compact the history up to revision " + compactRevision(latestRevision)
                     + " (latest: " + latestRevision + "), after which reads and watches of older revisions fail");
@@ -302,7 +262,7 @@ final class ClearAlarmOperation extends Operation {
     private long compact() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.COMPACT, "compacting the history");
         try {
-            long revision = compactRevision(etcd.call(CALL_TIMEOUT, EtcdConnection::revision));
+            long revision = compactRevision(services.etcd().call(CALL_TIMEOUT, EtcdConnection::revision));
             run.commit();
             run.callWithHeartbeat("compact", () -> compact(revision));
             return revision;
@@ -353,7 +313,8 @@ final class ClearAlarmOperation extends Operation {
     private boolean defragment(MemberObservation observation, int defragmentedCount)
             throws OperationAbortedException, InterruptedException {
         String label = observation.member().label();
-        EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
+        EtcdConnection member =
+                services.connections().get(observation.endpoint().orElseThrow());
         MemberStatus status = observation.status().orElseThrow();
         long sizeBefore = status.dbSize();
         Optional<String> error;
@@ -451,19 +412,19 @@ final class ClearAlarmOperation extends Operation {
             throws OperationAbortedException, InterruptedException {
         List<GateView> failedGates = run.poller(POLL_INTERVAL)
                 .poll(
-                        run.time().after(verifyTimeout),
+                        run.time().after(lifecycle.verifyTimeout()),
                         this::failedHealthGates,
                         List::isEmpty,
                         run.events()::reportWaiting);
         if (!failedGates.isEmpty()) {
-            String cause = "The cluster is not healthy " + verifyTimeout.toSeconds()
-                    + " s after the defragmentation of " + label + ".";
+            String cause = "The cluster is not healthy "
+                    + lifecycle.verifyTimeout().toSeconds() + " s after the defragmentation of " + label + ".";
             throw retryableFailure(DefragmentOperation.withRequestError(notClearedNotice(cause), error), failedGates);
         }
     }
 
     private List<GateView> failedHealthGates() {
-        return failedGates(observer.observeCluster()).stream()
+        return failedGates(collect()).stream()
                 .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
                 .toList();
     }
@@ -494,9 +455,10 @@ final class ClearAlarmOperation extends Operation {
             disarmAll(cluster.alarms());
             for (MemberObservation observation : votersLeaderLast(cluster)) {
                 // A member whose file is still too large rejects the write and raises the alarm again.
-                EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
-                member.commit(Transaction.begin().put(probeKey, ""), CALL_TIMEOUT);
-                member.commit(Transaction.begin().delete(probeKey), CALL_TIMEOUT);
+                EtcdConnection member =
+                        services.connections().get(observation.endpoint().orElseThrow());
+                member.commit(Transaction.begin().put(services.keys().spaceCheck(), ""), CALL_TIMEOUT);
+                member.commit(Transaction.begin().delete(services.keys().spaceCheck()), CALL_TIMEOUT);
             }
         } catch (EtcdException e) {
             throw OperationAbortedException.incomplete(
@@ -522,11 +484,11 @@ final class ClearAlarmOperation extends Operation {
     /** Disarms the NOSPACE alarms, including any that are missing because the given list was truncated. */
     private void disarmAll(List<Alarm> listedAlarms) throws EtcdException {
         // Bound the loop, because a client may keep raising alarms. In that case, the test writes fail.
-        Deadline deadline = run.time().after(verifyTimeout);
+        Deadline deadline = run.time().after(lifecycle.verifyTimeout());
         List<Alarm> alarms = listedAlarms;
         while (true) {
             for (Alarm alarm : alarms) {
-                etcd.call(CALL_TIMEOUT, (member, timeout) -> {
+                services.etcd().call(CALL_TIMEOUT, (member, timeout) -> {
                     member.disarm(alarm, timeout);
                     return alarm;
                 });
@@ -535,7 +497,7 @@ final class ClearAlarmOperation extends Operation {
             if (!Alarm.mayBeIncomplete(alarms) || deadline.isExpired()) {
                 return;
             }
-            alarms = etcd.call(CALL_TIMEOUT, EtcdConnection::alarms).stream()
+            alarms = services.etcd().call(CALL_TIMEOUT, EtcdConnection::alarms).stream()
                     .filter(ClearAlarmGates::isNoSpace)
                     .toList();
         }

@@ -1,16 +1,19 @@
 package io.etcdagent.daemon.operation.maintenance;
 
+import io.etcdagent.daemon.decision.gates.DiskSpaceGate;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.GateInput;
+import io.etcdagent.daemon.decision.gates.SnapshotGate;
+import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.MemberLifecycle;
+import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
-import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -19,6 +22,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.slf4j.Logger;
@@ -28,28 +32,27 @@ import org.slf4j.LoggerFactory;
  * Defragments the local member. etcd keeps running but is unresponsive in the meantime, so the other members must form
  * a quorum without it. This operation never stops etcd and arms no rescue timer, but it restarts etcd after a crash.
  */
-final class DefragmentOperation extends Operation {
+public final class DefragmentOperation extends Operation {
 
     private static final Logger log = LoggerFactory.getLogger(DefragmentOperation.class);
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
 
-    private final LocalEtcd localEtcd;
-    private final MemberLifecycle lifecycle;
-    private final OperationGates gates;
-    private final SafeStop stop;
+    private final StorageLimits storage;
 
-    DefragmentOperation(OperationRun run, LocalEtcd localEtcd, MemberLifecycle lifecycle, OperationGates gates) {
-        super(run);
-        this.localEtcd = localEtcd;
-        this.lifecycle = lifecycle;
-        this.gates = gates;
-        this.stop = lifecycle.newStop(run, gates);
+    public DefragmentOperation(OperationRun run, OperationServices services, StorageLimits storage) {
+        super(run, services);
+        this.storage = storage;
     }
 
     @Override
-    protected OperationResult dryRun() {
-        return dryRun(gates);
+    protected List<GateView> checkGates(GateStage stage) {
+        GateInput input = services.gates().collect(stage);
+        List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));
+        gates.add(DiskSpaceGate.checkLocalMember(
+                input.cluster(), storage.localFree().get(), stage.overrides()));
+        gates.add(SnapshotGate.check(storage.sendingSnapshot().apply(localEtcd.endpoint()), stage.overrides()));
+        return gates;
     }
 
     @Override

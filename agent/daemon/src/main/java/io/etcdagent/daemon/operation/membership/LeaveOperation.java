@@ -3,22 +3,20 @@ package io.etcdagent.daemon.operation.membership;
 import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
-import io.etcdagent.daemon.decision.gates.StopGates.LockState;
-import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.operation.membership.LeaveProcedure.DataLocator;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -45,24 +43,22 @@ import java.util.Set;
  *       because it was removed, or because of the inhibitor.
  * </ul>
  */
-final class LeaveOperation extends MembershipOperation {
+public final class LeaveOperation extends MembershipOperation {
 
-    private final DataLocator dataLocator;
-    private final Gates gates;
-    private final MemberId member;
+    /** Locates etcd's data directory. */
+    @FunctionalInterface
+    public interface DataLocator {
 
-    LeaveOperation(OperationRun run, MembershipServices services, DataLocator dataLocator) {
-        this(
-                run,
-                services,
-                dataLocator,
-                new Gates(services, dataLocator, run.node().member()));
+        /** Returns the data directory, or throws if its location is unknown. */
+        DataDirectory locate() throws IOException;
     }
 
-    private LeaveOperation(OperationRun run, MembershipServices services, DataLocator dataLocator, Gates gates) {
-        super(run, services, gates);
+    private final DataLocator dataLocator;
+    private final MemberId member;
+
+    public LeaveOperation(OperationRun run, OperationServices services, DataLocator dataLocator) {
+        super(run, services);
         this.dataLocator = dataLocator;
-        this.gates = gates;
         this.member = run.node().member();
     }
 
@@ -80,10 +76,10 @@ final class LeaveOperation extends MembershipOperation {
     }
 
     private Optional<ClusterView> checkAndRemove() throws OperationAbortedException, InterruptedException {
-        HealthObservation observation = services.observer().observe();
+        HealthObservation observation = observer.observe();
         run.recordInvocationId();
         if (observation.cluster().confirmsAbsenceOf(member)) {
-            List<GateView> failedGates = Gate.failed(gates.checkLocalHost(observation));
+            List<GateView> failedGates = Gate.failed(checkLocalHost(observation));
             if (!failedGates.isEmpty()) {
                 throw OperationAbortedException.refused(failedGates);
             }
@@ -103,9 +99,7 @@ final class LeaveOperation extends MembershipOperation {
     private Optional<ClusterView> resume() throws OperationAbortedException {
         Optional<ClusterView> remainingCluster = resumeRemoval(member);
         // An operator may have added this host to the cluster again while the agent was down.
-        List<GateView> mismatch = Gate.failed(
-                        gates.checkLocalHost(services.observer().observe()))
-                .stream()
+        List<GateView> mismatch = Gate.failed(checkLocalHost(observer.observe())).stream()
                 .filter(gate -> gate.is(GateId.SAME_MEMBER))
                 .toList();
         if (remainingCluster.isPresent() && !mismatch.isEmpty()) {
@@ -120,7 +114,7 @@ final class LeaveOperation extends MembershipOperation {
     /** Performs the steps after the removal. All of them are idempotent. */
     private OperationResult decommission(ClusterView remainingCluster) throws InterruptedException {
         run.advance(Phase.MOVE_ASIDE, "stopping etcd and moving its data aside");
-        EtcdUnit unit = services.localEtcd().unit();
+        EtcdUnit unit = localEtcd.unit();
         DataDirectory data;
         List<Path> oldData;
         try {
@@ -131,7 +125,7 @@ final class LeaveOperation extends MembershipOperation {
                             + run.checkpoint().startedAt() + ".");
             // A previous operation may have left the timer armed.
             run.timerRenewal().disarm();
-            services.lifecycle().stopEtcd();
+            lifecycle.stopEtcd();
             String suffix = run.checkpoint().oldDataSuffix();
             data.moveAside(suffix);
             oldData = data.findMovedAside(suffix);
@@ -157,7 +151,7 @@ final class LeaveOperation extends MembershipOperation {
                         Steps.join(remainingCluster.servingVoters()).optional().withPurpose("To rejoin the cluster"));
         return run.finish(
                 "deleting the member's agent state and the disruption record",
-                () -> services.removal().cleanUp(member),
+                () -> removal.cleanUp(member),
                 OperationResult.of(OperationState.SUCCEEDED, notice));
     }
 
@@ -171,62 +165,34 @@ final class LeaveOperation extends MembershipOperation {
         return plan;
     }
 
-    private static final class Gates extends MembershipGateCheck {
-
-        private final LocalEtcd localEtcd;
-        private final DataLocator dataLocator;
-        private final MemberId member;
-
-        Gates(MembershipServices services, DataLocator dataLocator, MemberId member) {
-            super(services);
-            this.localEtcd = services.localEtcd();
-            this.dataLocator = dataLocator;
-            this.member = member;
+    @Override
+    List<GateView> evaluate(GateInput input, Set<GateId> overrides) {
+        List<GateView> results = new ArrayList<>();
+        if (!input.cluster().confirmsAbsenceOf(member)) {
+            results.addAll(Gate.check(RemovalGates.LEAVE, RemovalContext.of(input, member.hex()), overrides));
         }
+        results.addAll(checkLocalHost(input.observation()));
+        return results;
+    }
 
-        @Override
-        Optional<MemberId> affectedMember(ClusterView cluster) {
-            return Optional.of(member);
+    /** Checks that the agent can stop etcd and move its data aside, and that both belong to the leaving member. */
+    private List<GateView> checkLocalHost(HealthObservation observation) {
+        Optional<MemberId> dataOwner = Optional.empty();
+        GateView dataGate;
+        try {
+            DataDirectory data = dataLocator.locate();
+            data.checkReplaceable();
+            dataOwner = LocalData.read(data.walPath()).member();
+            dataGate = GateView.pass(GateId.DATA_DIRECTORY, "The data in " + data.path() + " can be moved aside.");
+        } catch (IOException e) {
+            dataGate = GateView.fail(
+                    GateId.DATA_DIRECTORY,
+                    "Cannot move the data aside: " + e.getMessage() + ".",
+                    RemovalGates.removeFromAnotherHost(member));
         }
-
-        @Override
-        List<GateView> evaluate(
-                HealthObservation observation, LockState lock, RecordState record, Set<GateId> overrides) {
-            ClusterView cluster = observation.cluster();
-            List<GateView> results = new ArrayList<>();
-            if (!cluster.confirmsAbsenceOf(member)) {
-                RemovalContext context = new RemovalContext(
-                        cluster,
-                        member.hex(),
-                        lock,
-                        record,
-                        localEtcd.unit().manualCommands().unit());
-                results.addAll(Gate.check(RemovalGates.LEAVE, context, overrides));
-            }
-            results.addAll(checkLocalHost(observation));
-            return results;
-        }
-
-        /** Checks that the agent can stop etcd and move its data aside, and that both belong to the leaving member. */
-        List<GateView> checkLocalHost(HealthObservation observation) {
-            Optional<MemberId> dataOwner = Optional.empty();
-            GateView dataGate;
-            try {
-                DataDirectory data = dataLocator.locate();
-                data.checkReplaceable();
-                dataOwner = LocalData.read(data.walPath()).member();
-                dataGate = GateView.pass(GateId.DATA_DIRECTORY, "The data in " + data.path() + " can be moved aside.");
-            } catch (IOException e) {
-                dataGate = GateView.fail(
-                        GateId.DATA_DIRECTORY,
-                        "Cannot move the data aside: " + e.getMessage() + ".",
-                        RemovalGates.removeFromAnotherHost(member));
-            }
-            return List.of(
-                    RemovalGates.checkUnit(observation, localEtcd.unit().manualCommands()),
-                    RemovalGates.checkSameMember(
-                            observation.cluster(), member, localEtcd.configuredMember(), dataOwner),
-                    dataGate);
-        }
+        return List.of(
+                RemovalGates.checkUnit(observation, localEtcd.unit().manualCommands()),
+                RemovalGates.checkSameMember(observation.cluster(), member, localEtcd.configuredMember(), dataOwner),
+                dataGate);
     }
 }

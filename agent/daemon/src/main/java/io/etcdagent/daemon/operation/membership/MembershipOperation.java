@@ -1,35 +1,58 @@
 package io.etcdagent.daemon.operation.membership;
 
+import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.GateStage;
+import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.ResumableOperation;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 
 /** The steps that the membership operations share. */
-abstract class MembershipOperation extends Operation {
+abstract class MembershipOperation extends ResumableOperation {
 
-    final MembershipServices services;
-    final SafeStop stop;
+    final MemberRemoval removal;
 
-    private final MembershipGateCheck gates;
+    MembershipOperation(OperationRun run, OperationServices services) {
+        super(run, services);
+        this.removal = new MemberRemoval(services);
+    }
 
-    MembershipOperation(OperationRun run, MembershipServices services, MembershipGateCheck gates) {
-        super(run);
-        this.services = services;
-        this.gates = gates;
-        this.stop = services.lifecycle().newStop(run, gates);
+    /** Returns the member that the operation removes or updates, or empty if it cannot be identified. */
+    Optional<MemberId> affectedMember(ClusterView cluster) {
+        return Optional.of(run.node().member());
+    }
+
+    abstract List<GateView> evaluate(GateInput input, Set<GateId> overrides);
+
+    @Override
+    protected final List<GateView> checkGates(GateStage stage) {
+        return evaluate(collect(stage), stage.overrides());
+    }
+
+    /** A disruption record of the affected member does not block the operation. */
+    private GateInput collect(GateStage stage) {
+        return services.gates()
+                .collect(
+                        stage,
+                        (cluster, disruption) -> affectedMember(cluster)
+                                .filter(member -> member.hex().equals(disruption.memberId()))
+                                .isPresent());
     }
 
     /** Describes what the operation would do. Called only if all gates pass. */
@@ -38,10 +61,11 @@ abstract class MembershipOperation extends Operation {
     @Override
     protected OperationResult dryRun() {
         enterDryRun();
-        HealthObservation observation = services.observer().observe();
-        OperationResult result = dryRunResult(gates.dryRun(run.request(), observation));
+        GateStage stage = GateStage.withoutLock(run);
+        GateInput input = collect(stage);
+        OperationResult result = dryRunResult(evaluate(input, stage.overrides()));
         return result.state() == OperationState.SUCCEEDED
-                ? result.withNotice(result.notice().withDetails(describePlan(observation.cluster())))
+                ? result.withNotice(result.notice().withDetails(describePlan(input.cluster())))
                 : result;
     }
 
@@ -68,7 +92,7 @@ abstract class MembershipOperation extends Operation {
      */
     final Optional<ClusterView> removeMember(MemberId member) throws OperationAbortedException, InterruptedException {
         try {
-            return Optional.of(services.removal().remove(run, member));
+            return Optional.of(removal.remove(run, member));
         } catch (EtcdException e) {
             return confirmRemoval(member, "Cannot remove the member: " + e.getMessage());
         }
@@ -83,7 +107,7 @@ abstract class MembershipOperation extends Operation {
     }
 
     private Optional<ClusterView> confirmRemoval(MemberId member, String failure) throws OperationAbortedException {
-        ClusterView cluster = services.observer().observeCluster();
+        ClusterView cluster = observer.observeCluster();
         if (!cluster.isListStale() && cluster.find(member).isPresent()) {
             String arguments = run.request().kind() == OperationKind.REMOVE ? " " + member.hex() : "";
             throw OperationAbortedException.failed(Notice.of(failure)
@@ -93,12 +117,17 @@ abstract class MembershipOperation extends Operation {
         return Optional.of(cluster).filter(view -> view.confirmsAbsenceOf(member));
     }
 
-    /** Returns a result that causes the engine to resume the operation later. */
-    final OperationResult unfinished(String cause) {
-        return OperationResult.unfinished(Notice.of(run.request().kind().displayName() + " is not finished.")
-                .withDetail(cause)
-                .withDetail("The agent will retry.")
-                .withNext("To follow the progress", "etcd-agentctl status"));
+    /** Waits for a quorum, because only the member list shows whether the change took effect. */
+    @Override
+    protected Optional<PendingWork> findResumeBlocker() {
+        ClusterView cluster = observer.observeCluster();
+        if (cluster.members().isPresent() && !cluster.isListStale()) {
+            return Optional.empty();
+        }
+        // The quorum may be permanently lost, so a rebuild must still be accepted.
+        return Optional.of(new PendingWork.MemberUnhealthy(Notice.of(
+                        "Operation " + run.id() + " (" + run.request().kind().wireName() + ") is waiting for a quorum.")
+                .withNext("To check the cluster", "etcd-agentctl health")));
     }
 
     final OperationResult unconfirmedRemoval() {

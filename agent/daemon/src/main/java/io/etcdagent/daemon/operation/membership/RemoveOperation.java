@@ -2,20 +2,19 @@ package io.etcdagent.daemon.operation.membership;
 
 import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
-import io.etcdagent.daemon.decision.gates.StopGates.LockState;
-import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -31,20 +30,16 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** Removes a dead remote member. Never stops or starts the local etcd. */
-final class RemoveOperation extends MembershipOperation {
+public final class RemoveOperation extends MembershipOperation {
 
-    private final Gates gates;
+    private final String nameOrId;
 
-    RemoveOperation(OperationRun run, MembershipServices services) {
-        this(
-                run,
-                services,
-                new Gates(services, Objects.requireNonNullElse(run.request().member(), "")));
-    }
+    /** Resolved only once, so that all checks and the removal apply to the same member. */
+    private @Nullable Member target;
 
-    private RemoveOperation(OperationRun run, MembershipServices services, Gates gates) {
-        super(run, services, gates);
-        this.gates = gates;
+    public RemoveOperation(OperationRun run, OperationServices services) {
+        super(run, services);
+        this.nameOrId = Objects.requireNonNullElse(run.request().member(), "");
     }
 
     @Override
@@ -57,7 +52,7 @@ final class RemoveOperation extends MembershipOperation {
             }
             stop.acquireLock();
             stop.awaitGates();
-            Member member = gates.target();
+            Member member = target();
             ensureRecord(member.id());
             run.updateCheckpoint(checkpoint ->
                     checkpoint.withReplacement(new ReplacementPlan(member.id().hex(), null, false)));
@@ -85,7 +80,7 @@ final class RemoveOperation extends MembershipOperation {
         return run.finish(
                 "deleting the member's agent state and the disruption record",
                 () -> {
-                    services.removal().cleanUp(member);
+                    removal.cleanUp(member);
                     run.removeRecord();
                 },
                 OperationResult.of(OperationState.SUCCEEDED, notice));
@@ -93,7 +88,7 @@ final class RemoveOperation extends MembershipOperation {
 
     @Override
     List<String> describePlan(ClusterView cluster) {
-        Member member = gates.target();
+        Member member = target();
         List<String> plan = new ArrayList<>();
         plan.add(member.label() + " would be removed permanently.");
         findRecord(member.id())
@@ -115,37 +110,21 @@ final class RemoveOperation extends MembershipOperation {
         }
     }
 
-    /** Resolves the name only once, so that all checks and the removal apply to the same member. */
-    private static final class Gates extends MembershipGateCheck {
+    private Member target() {
+        return Objects.requireNonNull(target, "The member has not been identified");
+    }
 
-        private final String nameOrId;
-        private final String unit;
-        private @Nullable Member target;
-
-        Gates(MembershipServices services, String nameOrId) {
-            super(services);
-            this.nameOrId = nameOrId;
-            this.unit = services.localEtcd().unit().manualCommands().unit();
+    @Override
+    Optional<MemberId> affectedMember(ClusterView cluster) {
+        if (target == null) {
+            target = RemovalGates.findMember(cluster, nameOrId).orElse(null);
         }
+        return Optional.ofNullable(target).map(Member::id);
+    }
 
-        Member target() {
-            return Objects.requireNonNull(target, "The member has not been identified");
-        }
-
-        @Override
-        Optional<MemberId> affectedMember(ClusterView cluster) {
-            if (target == null) {
-                target = RemovalGates.findMember(cluster, nameOrId).orElse(null);
-            }
-            return Optional.ofNullable(target).map(Member::id);
-        }
-
-        @Override
-        List<GateView> evaluate(
-                HealthObservation observation, LockState lock, RecordState record, Set<GateId> overrides) {
-            ClusterView cluster = observation.cluster();
-            String member = affectedMember(cluster).map(MemberId::hex).orElse(nameOrId);
-            return Gate.check(RemovalGates.REMOVE, new RemovalContext(cluster, member, lock, record, unit), overrides);
-        }
+    @Override
+    List<GateView> evaluate(GateInput input, Set<GateId> overrides) {
+        String member = affectedMember(input.cluster()).map(MemberId::hex).orElse(nameOrId);
+        return Gate.check(RemovalGates.REMOVE, RemovalContext.of(input, member), overrides);
     }
 }

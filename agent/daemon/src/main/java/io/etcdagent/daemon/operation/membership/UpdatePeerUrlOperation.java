@@ -1,10 +1,8 @@
 package io.etcdagent.daemon.operation.membership;
 
 import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.PeerUrlGates;
-import io.etcdagent.daemon.decision.gates.StopGates.LockState;
-import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
-import io.etcdagent.daemon.decision.gates.StopGates.StopContext;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport.PeerSettings;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -15,10 +13,11 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -43,7 +42,7 @@ import org.slf4j.LoggerFactory;
  * a rejected update changes nothing. The checkpoint stays in {@link Phase#UPDATE} until etcd is started again. An
  * operation that is interrupted in that phase starts over, including its gates, unless only the start remains.
  */
-final class UpdatePeerUrlOperation extends MembershipOperation {
+public final class UpdatePeerUrlOperation extends MembershipOperation {
 
     private static final Logger log = LoggerFactory.getLogger(UpdatePeerUrlOperation.class);
 
@@ -53,19 +52,16 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     private static final NextStep START = Steps.START.withPurpose("To start it");
     private static final NextStep RESTART = new NextStep("To restart it", "etcd-agentctl restart");
 
-    private final Gates gates;
     private final MemberId member;
 
     /** Whether the member list is known to have the new URLs. */
     private boolean updated;
 
-    UpdatePeerUrlOperation(OperationRun run, MembershipServices services) {
-        this(run, services, new Gates(run, services));
-    }
+    /** The latest preflight report. It is kept, so that the operation writes the same URLs that were checked. */
+    private @Nullable PreflightReport preflight;
 
-    private UpdatePeerUrlOperation(OperationRun run, MembershipServices services, Gates gates) {
-        super(run, services, gates);
-        this.gates = gates;
+    public UpdatePeerUrlOperation(OperationRun run, OperationServices services) {
+        super(run, services);
         this.member = run.node().member();
     }
 
@@ -90,8 +86,8 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     }
 
     private Optional<OperationResult> skipIfUpToDate() {
-        HealthObservation observation = services.observer().observe();
-        return isListed(gates.urls(), observation.cluster()) && !needsRestart(observation)
+        HealthObservation observation = observer.observe();
+        return isListed(urls(), observation.cluster()) && !needsRestart(observation)
                 ? Optional.of(OperationResult.skipped(Notice.of(
                                 "The peer URL of " + run.node().label() + " is up to date. Nothing was changed.")
                         .withDetail("The registered and configured peer URLs are both " + describeUrls() + ".")))
@@ -106,8 +102,8 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         if (observation.unit().map(UnitState::isDown).orElse(false)) {
             return false;
         }
-        return gates.preflight().peerSettings().map(PeerSettings::pending).orElse(false)
-                || gates.urls().stream()
+        return preflight().peerSettings().map(PeerSettings::pending).orElse(false)
+                || urls().stream()
                         .anyMatch(url -> services.connections().probePort(url, PORT_TIMEOUT) == PortState.REFUSED);
     }
 
@@ -122,7 +118,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     private OperationResult updateAndRestart() throws OperationAbortedException, InterruptedException {
         stop.acquireLock();
         // The settings may have changed during the wait for the lock.
-        gates.runPreflight();
+        preflight = localEtcd.runPreflight();
         stop.awaitGates();
         stop.transferLeadership();
         run.recordInvocationId();
@@ -149,12 +145,12 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     }
 
     private void updateMember() throws OperationAbortedException {
-        List<URI> urls = gates.urls();
+        List<URI> urls = urls();
         try {
             services.etcd().call(CALL_TIMEOUT, (connection, timeout) -> connection.updateMember(member, urls, timeout));
         } catch (EtcdException e) {
             // The update may have succeeded even though the response was lost.
-            if (!isListed(urls, services.observer().observeCluster())) {
+            if (!isListed(urls, observer.observeCluster())) {
                 throw OperationAbortedException.failed(
                         Notice.of("Cannot update the member: " + e.getMessage())
                                 .withNext("To retry", "etcd-agentctl update-peer-url"),
@@ -165,16 +161,15 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     }
 
     private OperationResult resume() throws OperationAbortedException, InterruptedException {
-        HealthObservation observation = services.observer().observe();
+        HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
-        updated = isListed(gates.urls(), cluster);
-        boolean updatePending =
-                !updated && !cluster.isListStale() && !gates.urls().isEmpty();
+        updated = isListed(urls(), cluster);
+        boolean updatePending = !updated && !cluster.isListStale() && !urls().isEmpty();
         boolean stopPending = observation.unit().filter(this::isStillRunning).isPresent();
         if (stopPending) {
             try {
                 // Cancels a stop job that may still be queued in systemd, so that a refusal leaves etcd running.
-                services.lifecycle().starter().startOrFail();
+                lifecycle.starter().startOrFail();
             } catch (UnitException e) {
                 log.warn("Cannot start etcd: {}", e.getMessage());
                 return start(null);
@@ -185,7 +180,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
 
     private boolean isStillRunning(UnitState unit) {
         return unit.hasEnded()
-                ? services.lifecycle().mayBeListening()
+                ? lifecycle.mayBeListening()
                 : unit.activeState() != UnitState.ActiveState.DEACTIVATING
                         && run.checkpoint().isPreviousInvocation(unit);
     }
@@ -198,7 +193,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
             // The quorum may depend on this member. Crash recovery removes any leftover record.
             log.warn("{}", e.getMessage());
         }
-        OperationResult result = services.lifecycle().startAndVerify(run, stopFailure);
+        OperationResult result = lifecycle.startAndVerify(run, stopFailure);
         return updated ? result.withDetail("Its peer URL is now " + describeUrls() + ".") : result;
     }
 
@@ -216,7 +211,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
 
     @Override
     List<String> describePlan(ClusterView cluster) {
-        if (isListed(gates.urls(), cluster)) {
+        if (isListed(urls(), cluster)) {
             return List.of("The member list already has " + describeUrls() + ". etcd would be restarted to apply it.");
         }
         return List.of("The peer URL of " + run.node().label() + " would be changed to " + describeUrls()
@@ -224,56 +219,29 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     }
 
     private String describeUrls() {
-        return gates.urls().stream().map(URI::toString).collect(Collectors.joining(", "));
+        return urls().stream().map(URI::toString).collect(Collectors.joining(", "));
     }
 
-    /** Caches the latest preflight report, so that the operation writes the same URLs that were checked. */
-    private static final class Gates extends MembershipGateCheck {
-
-        private final LocalEtcd localEtcd;
-        private final MemberId member;
-        private final boolean allowOutage;
-        private @Nullable PreflightReport preflight;
-
-        Gates(OperationRun run, MembershipServices services) {
-            super(services);
-            this.localEtcd = services.localEtcd();
-            this.member = run.node().member();
-            // A resumed operation has passed its gates before, so the operator has accepted any unavoidable outage.
-            this.allowOutage = run.request().allowOutage() || run.checkpoint().isCommittedMembershipChange();
-        }
-
-        PreflightReport runPreflight() {
+    private PreflightReport preflight() {
+        if (preflight == null) {
             preflight = localEtcd.runPreflight();
-            return preflight;
         }
+        return preflight;
+    }
 
-        PreflightReport preflight() {
-            return preflight == null ? runPreflight() : preflight;
-        }
+    /** Returns the peer URLs in etcd's settings, or an empty list if they are unknown. */
+    private List<URI> urls() {
+        return preflight().peerSettings().map(PeerSettings::advertisedUrls).orElse(List.of());
+    }
 
-        /** Returns the peer URLs in etcd's settings, or an empty list if they are unknown. */
-        List<URI> urls() {
-            return preflight().peerSettings().map(PeerSettings::advertisedUrls).orElse(List.of());
-        }
+    @Override
+    List<GateView> evaluate(GateInput input, Set<GateId> overrides) {
+        return PeerUrlGates.check(input, preflight(), overrides);
+    }
 
-        @Override
-        Optional<MemberId> affectedMember(ClusterView cluster) {
-            return Optional.of(member);
-        }
-
-        @Override
-        List<GateView> evaluate(
-                HealthObservation observation, LockState lock, RecordState record, Set<GateId> overrides) {
-            StopContext context = new StopContext(
-                    observation,
-                    lock,
-                    record,
-                    localEtcd.configuredMember(),
-                    Optional.of(member),
-                    allowOutage,
-                    localEtcd.unit().manualCommands());
-            return PeerUrlGates.check(context, preflight(), overrides);
-        }
+    /** Never waits, because the operation may have stopped a member that the quorum depends on. */
+    @Override
+    protected Optional<PendingWork> findResumeBlocker() {
+        return Optional.empty();
     }
 }

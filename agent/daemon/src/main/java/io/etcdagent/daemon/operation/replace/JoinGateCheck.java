@@ -9,25 +9,20 @@ import io.etcdagent.daemon.decision.gates.JoinGates;
 import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
 import io.etcdagent.daemon.decision.gates.JoinGates.JoinContext;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
-import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.observation.cluster.Liveness;
-import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.OperationGates;
-import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -37,8 +32,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.function.BiFunction;
-import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -46,7 +39,7 @@ import org.jspecify.annotations.Nullable;
  * Evaluates the gates of one join. The cluster is observed through the request's endpoint, so the result does not
  * depend on whether the agent has switched to that cluster. Not thread-safe.
  */
-final class JoinGateCheck implements OperationGates {
+final class JoinGateCheck {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
@@ -73,10 +66,9 @@ final class JoinGateCheck implements OperationGates {
     private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, GateView preflight) {}
 
     private final LocalEtcd localEtcd;
-    private final ClusterObserver observer;
     private final EtcdConnections connections;
-    private final GateCheck stopGates;
-    private final JoinProcedure.Services services;
+    private final OperationServices services;
+    private final ReplacementServices replacement;
 
     /** The confirmed cluster ID or, if the request specifies none, the ID that the endpoint first reported. */
     private @Nullable String expectedClusterId;
@@ -85,45 +77,11 @@ final class JoinGateCheck implements OperationGates {
     private @Nullable DataVerdict verdict;
     private @Nullable Evaluation latest;
 
-    JoinGateCheck(
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            EtcdConnections connections,
-            GateCheck stopGates,
-            JoinProcedure.Services services) {
-        this.localEtcd = localEtcd;
-        this.observer = observer;
-        this.connections = connections;
-        this.stopGates = stopGates;
+    JoinGateCheck(OperationServices services, ReplacementServices replacement) {
+        this.localEtcd = services.localEtcd();
+        this.connections = services.connections();
         this.services = services;
-    }
-
-    @Override
-    public List<GateView> dryRun(OperationRequest request) {
-        return evaluate(request).gates();
-    }
-
-    /** Evaluates the gates without the lock. */
-    Evaluation evaluate(OperationRequest request) {
-        services.otherClusters().scan();
-        return evaluate(
-                request,
-                Optional.empty(),
-                (cluster, reusable) ->
-                        GateCheck.readRecordState(services.recordOf().apply(cluster), reusable));
-    }
-
-    @Override
-    public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
-        if (!recordWritten) {
-            // Repeat the slow checks, because acquiring the lock may have taken a long time.
-            slowChecks = null;
-        }
-        return evaluate(
-                        run.request(),
-                        Optional.of(stopGates.heldLockState(claim)),
-                        (cluster, reusable) -> stopGates.recordStateUnderLock(run, recordWritten, reusable))
-                .gates();
+        this.replacement = replacement;
     }
 
     /** Positions in another cluster's log are good enough to move its data aside, but not to suggest deleting it. */
@@ -141,61 +99,62 @@ final class JoinGateCheck implements OperationGates {
         return Objects.requireNonNull(latest, "The gates have not been evaluated");
     }
 
-    private Evaluation evaluate(
-            OperationRequest request,
-            Optional<LockState> lock,
-            BiFunction<ClusterView, Predicate<Disruption>, RecordState> recordReader) {
+    Evaluation evaluate(GateStage stage) {
+        if (!stage.holdsLock()) {
+            replacement.otherClusters().scan();
+        } else if (!stage.recordWritten()) {
+            // Repeat the slow checks, because acquiring the lock may have taken a long time.
+            slowChecks = null;
+        }
+        OperationRequest request = stage.request();
         URI endpoint = URI.create(Objects.requireNonNull(request.endpoint()));
         HostState host = new HostState(
-                observer.observe(),
+                services.observer().observe(),
                 localEtcd.configuredMember().orElseThrow(),
-                services.stagingEtcd().check(),
+                replacement.stagingEtcd().check(),
                 slowChecks == null
-                        ? services.inspector().read()
+                        ? replacement.inspector().read()
                         : latest().host().data(),
                 localEtcd.unit().manualCommands());
         try {
             ClusterView cluster = observeCluster(request, endpoint, host);
-            latest = evaluate(request, endpoint, host, cluster, lock, recordReader);
+            latest = evaluate(stage, endpoint, host, cluster);
         } catch (UnusableEndpointException e) {
             latest = Evaluation.refused(host, e.gate);
         }
         return latest;
     }
 
-    private Evaluation evaluate(
-            OperationRequest request,
-            URI endpoint,
-            HostState host,
-            ClusterView cluster,
-            Optional<LockState> lock,
-            BiFunction<ClusterView, Predicate<Disruption>, RecordState> recordReader) {
+    private Evaluation evaluate(GateStage stage, URI endpoint, HostState host, ClusterView cluster) {
+        OperationRequest request = stage.request();
         Optional<String> replace = Optional.ofNullable(request.member());
         Optional<Member> replaced = JoinGates.findReplaced(cluster, replace, host.configuredMember());
         Optional<Member> removedFirst = replaced.filter(member -> JoinGates.isRemovedFirst(member, cluster));
         ConfiguredMember local = host.configuredMember();
         LocalNode node = new LocalNode(
-                cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), services.host());
+                cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), localEtcd.host());
         // Nobody else would remove the record of a dead member or of this host's superseded replacement.
-        RecordState record = recordReader.apply(
-                cluster,
+        RecordState record = GateCheck.readRecord(
+                stage,
+                stage.holdsLock()
+                        ? services.coordination().record()
+                        : replacement.recordOf().apply(cluster),
                 disruption -> node.isOriginOf(disruption)
                         || removedFirst
                                 .filter(member -> member.id().hex().equals(disruption.memberId()))
                                 .isPresent());
         if (slowChecks == null || verdict == null) {
-            UniqueWrites writes = services.inspector().compare(host.observation(), cluster);
+            UniqueWrites writes = replacement.inspector().compare(host.observation(), cluster);
             verdict = verdict == null
                     ? new DataVerdict(writes, findDoubt(host, cluster, removedFirst))
                     : verdict.and(writes);
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
-                    services.peerCheck().checkOutbound(cluster.servingVoters(), host.isEtcdDown()),
+                    replacement.peerCheck().checkOutbound(cluster.servingVoters(), host.isEtcdDown()),
                     PreflightGate.checkReplacement(
-                            services.preflight().check(cluster), OperationKind.JOIN, GateCheck.overrides(request)));
+                            replacement.preflight().check(cluster), OperationKind.JOIN, stage.overrides()));
         }
-        long maxDbSize =
-                cluster.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
+        long maxDbSize = cluster.maxDbSize();
         List<GateView> gates = new ArrayList<>(JoinGates.check(
                 new JoinContext(
                         host,
@@ -204,9 +163,9 @@ final class JoinGateCheck implements OperationGates {
                         record,
                         slowChecks.permissionError(),
                         slowChecks.peerErrors(),
-                        services.memberData().check(maxDbSize, 0)),
-                lock,
-                GateCheck.overrides(request)));
+                        replacement.memberData().check(maxDbSize, 0)),
+                Optional.of(stage).filter(GateStage::holdsLock).map(services.gates()::readLock),
+                stage.overrides()));
         gates.add(slowChecks.preflight());
         gates.add(verdict.check(local, gates, request));
         return new Evaluation(
@@ -265,7 +224,7 @@ final class JoinGateCheck implements OperationGates {
         if (!expectedClusterId.equals(list.clusterId().hex())) {
             throw new UnusableEndpointException(JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId()));
         }
-        ClusterView preview = services.otherClusters().preview(list);
+        ClusterView preview = replacement.otherClusters().preview(list);
         return preview.toBuilder()
                 .observations(preview.observations().stream()
                         .map(observation -> withLiveness(observation, host))

@@ -4,7 +4,6 @@ import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
 import io.etcdagent.daemon.etcd.client.ClusterId;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -15,20 +14,21 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
+import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.JoinPlan;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
-import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.MemberRemoval;
-import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.operation.replace.JoinGateCheck.Evaluation;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.protocol.GateId;
@@ -45,9 +45,11 @@ import java.nio.file.Path;
 import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Adds this host to a cluster, using the same {@link MemberReplacement} as a recovery.
@@ -61,83 +63,40 @@ import java.util.stream.Stream;
  *   <li>An undo is not checkpointed. If it is interrupted, the join is attempted again.
  * </ul>
  */
-final class JoinOperation extends Operation implements MemberReplacement.Extension {
+public final class JoinOperation extends MemberReplacement {
 
-    private final LocalEtcd localEtcd;
-    private final ClusterObserver observer;
-    private final MemberLifecycle lifecycle;
-    private final JoinProcedure procedure;
     private final JoinGateCheck gateCheck;
-    private final JoinProcedure.Services services;
-    private final SafeStop stop;
-    private final MemberReplacement replacement;
 
     private boolean stoppedEtcd;
 
-    JoinOperation(
-            OperationRun run,
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            EtcdConnections connections,
-            MemberLifecycle lifecycle,
-            JoinProcedure procedure,
-            JoinGateCheck gateCheck,
-            JoinProcedure.Services services) {
-        super(run);
-        this.localEtcd = localEtcd;
-        this.observer = observer;
-        this.lifecycle = lifecycle;
-        this.procedure = procedure;
-        this.gateCheck = gateCheck;
-        this.services = services;
-        this.stop = lifecycle.newStop(run, gateCheck);
-        this.replacement = new MemberReplacement(
-                run,
-                localEtcd,
-                observer,
-                connections,
-                lifecycle,
-                services.etcd(),
-                services.memberData(),
-                services.stagingEtcd(),
-                this);
+    public JoinOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
+        super(run, services, replacement);
+        this.gateCheck = new JoinGateCheck(services, replacement);
     }
 
     @Override
-    protected boolean acknowledge() {
-        return replacement.acknowledge();
+    protected List<GateView> checkGates(GateStage stage) {
+        return gateCheck.evaluate(stage).gates();
     }
 
-    private JoinPlan plan() {
-        return JoinProcedure.plan(run.checkpoint());
+    private JoinPlan joinPlan() {
+        return Objects.requireNonNull(run.checkpoint().join(), "The checkpoint has no join plan");
     }
 
     @Override
     protected OperationResult run() throws InterruptedException {
         if (run.checkpoint().isCommittedMembershipChange()) {
-            return resume();
+            run.events().setTargetCluster(run.node().cluster());
+            return super.run();
         }
         run.events().enterPhase(Phase.CHECK, "checking the gates");
-        Evaluation evaluation = gateCheck.evaluate(run.request());
+        Evaluation evaluation = gateCheck.evaluate(GateStage.withoutLock(run));
         evaluation.cluster().ifPresent(this::reportCluster);
         if (evaluation.alreadyJoined()) {
             return alreadyJoinedResult(evaluation);
         }
         List<GateView> failedGates = Gate.failed(evaluation.gates());
-        if (!failedGates.isEmpty()) {
-            return OperationResult.refused(OperationKind.JOIN, failedGates);
-        }
-        try {
-            switchCluster(evaluation);
-            stop.acquireLock();
-            stop.awaitGates();
-            ReplacementPlan replacementPlan = commit();
-            return replacement.start(replacementPlan);
-        } catch (OperationAbortedException e) {
-            return abort(e.toResult(OperationKind.JOIN));
-        } finally {
-            stop.releaseLock();
-        }
+        return failedGates.isEmpty() ? super.run() : OperationResult.refused(OperationKind.JOIN, failedGates);
     }
 
     private void reportCluster(ClusterView cluster) {
@@ -170,7 +129,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         ClusterView origin = host.observation().cluster();
         Instant now = run.time().now();
         try {
-            DataDirectory data = services.memberData().directory();
+            DataDirectory data = memberData.directory();
             boolean blocked = data.startBlockReason().isPresent();
             boolean canStart = !blocked && !host.data().owner().isAbsent();
             // A member of a replaced or discarded cluster could bring that cluster back.
@@ -180,7 +139,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                     origin.members()
                             .map(list -> PersistedMembers.of(list, origin.localId(), now))
                             .orElse(null),
-                    services.rollbacks().state(),
+                    replacement.rollbacks().state(),
                     evaluation.replaced().orElse(null),
                     /* startOnUndo= */ canStart && independent && !host.isEtcdDown(),
                     /* unblockOnUndo= */ canStart);
@@ -197,44 +156,40 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         } catch (IOException | UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
-        procedure.switchTo(plan().target(), null, plan());
+        switchTo(joinPlan().target(), null);
         run.setMember(target.clusterId(), host.configuredMember().fallbackId());
     }
 
-    /** Writes the disruption record, checks the gates one last time, and passes the point of no return. */
-    private ReplacementPlan commit() throws OperationAbortedException {
-        try {
-            if (run.findRecord().isPresent()) {
-                run.enterPhase(Phase.RECORD, "taking over the disruption record of the dead member");
-            } else {
-                stop.writeRecord();
-            }
-        } catch (CoordinationException e) {
-            throw OperationAbortedException.failed(e);
-        }
+    @Override
+    ReplacementPlan prepare() throws OperationAbortedException, InterruptedException {
+        switchCluster(gateCheck.latest());
+        stop.acquireLock();
+        stop.awaitGates();
+        writeOrReuseRecord();
         stop.recheckAndCommit();
-        if (!gateCheck.latest().replaced().equals(Optional.ofNullable(plan().replaced()))) {
+        if (!gateCheck.latest().replaced().equals(Optional.ofNullable(joinPlan().replaced()))) {
             throw OperationAbortedException.failed("The state of the member to replace has changed. Retry the join.");
         }
         run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(gateCheck.isDataRedundant()));
-        JoinPlan plan = plan();
+        JoinPlan plan = joinPlan();
         return new ReplacementPlan(plan.deadMember().map(ReplacedMember::id).orElse(null), null, false);
     }
 
-    /** Undoes a join that has changed neither the members nor the data. */
-    private OperationResult abort(OperationResult result) {
+    @Override
+    OperationResult abort(OperationAbortedException cause) {
+        OperationResult result = cause.toResult(OperationKind.JOIN);
         if (run.checkpoint().join() == null) {
             return result;
         }
         try {
             if (run.checkpoint().phase() == Phase.RECORD) {
-                procedure.removeRecord(run.checkpoint());
+                removeRecord();
             }
             // Release the lock before switching back, because the lock is stored in the target cluster.
             stop.releaseLock();
-            procedure.switchToOrigin(run.checkpoint());
-            boolean started = procedure.restoreEtcd(run.checkpoint());
-            procedure.complete(run.checkpoint(), result.state());
+            switchToOrigin();
+            boolean started = restoreEtcd();
+            complete(result.state());
             return stoppedEtcd && !started ? result.withEtcdDown(OperationKind.JOIN, "etcd stays stopped.") : result;
         } catch (CoordinationException | OperationStoreException | UnitException e) {
             return result.withPendingCleanup("Cleanup failed, and the agent will retry: " + e.getMessage());
@@ -243,52 +198,45 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
 
     // ---- after the point of no return ----
 
-    private OperationResult resume() throws InterruptedException {
-        Phase phase = run.checkpoint().phase();
-        run.events().setTargetCluster(run.node().cluster());
-        run.events().enterPhase(phase, "resuming the join in phase " + phase.wireName());
-        Optional<OperationResult> failure = replacement.restoreRecord(stop);
-        if (failure.isPresent()) {
-            return failure.get();
-        }
+    @Override
+    Optional<OperationResult> recheckRemoval() throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
-        Optional<Member> runningMember = replacement
-                .plan()
-                .removed()
+        Optional<Member> runningMember = plan().removed()
                 .flatMap(cluster::find)
                 .filter(member -> !member.learner() && cluster.liveness(member) == Liveness.ALIVE);
         if (runningMember.isPresent()) {
-            return replacement.handleFailure(
-                    runningMember.get().label() + " was considered dead, but is running again.");
+            return Optional.of(
+                    handleFailure(runningMember.get().label() + " was considered dead, but is running again."));
         }
-        return replacement.resume();
+        return Optional.empty();
     }
 
     @Override
-    public OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException {
+    OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException {
         throw new RetryLaterException(
                 "etcd refuses to add a member while a voter is down: " + Member.labels(downVoters) + ".");
     }
 
     @Override
-    public void beforeBootstrap() throws RetryLaterException, InterruptedException {
+    void beforeBootstrap() throws RetryLaterException, InterruptedException {
         run.reportProgress("waiting for the other members to connect to this host");
         List<Member> peers = observer.observeCluster().servingVoters();
-        Optional<String> error = services.peerCheck().checkInbound(peers, run);
+        Optional<String> error = replacement.peerCheck().checkInbound(peers, run);
         if (error.isPresent()) {
             throw new RetryLaterException(error.get());
         }
     }
 
     @Override
-    public String describeOutcome() {
+    String describeOutcome() {
         return run.node().label() + " has joined cluster "
                 + run.node().cluster().hex();
     }
 
     @Override
-    public OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException {
-        OperationResult outcome = plan().deadMember()
+    OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException {
+        OperationResult outcome = joinPlan()
+                .deadMember()
                 .map(member -> result.withDetail(member.label() + " was removed."))
                 .orElse(result);
         if (mayBeDisabled()) {
@@ -299,11 +247,11 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                                     + ShellWords.quote(
                                             localEtcd.unit().manualCommands().unit())));
         }
-        Optional<ReplacedMember> liveMember = plan().liveMember();
+        Optional<ReplacedMember> liveMember = joinPlan().liveMember();
         if (liveMember.isPresent()) {
             outcome = removeLiveMember(liveMember.get(), outcome, dataMatches);
         }
-        Optional.ofNullable(plan().replaced()).ifPresent(member -> deleteKeys(member.memberId()));
+        Optional.ofNullable(joinPlan().replaced()).ifPresent(member -> deleteKeys(member.memberId()));
         return outcome.withDetail(observer.observeCluster().failureTolerance().describe())
                 .withDetail(MemberRemoval.CLIENT_ENDPOINTS_REMINDER);
     }
@@ -320,7 +268,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     private void deleteKeys(MemberId replacedMember) {
         try {
             if (observer.observeCluster().confirmsAbsenceOf(replacedMember)) {
-                services.removal().cleanUp(replacedMember);
+                new MemberRemoval(services).cleanUp(replacedMember);
             }
         } catch (CoordinationException e) {
             run.reportProgress(e.getMessage());
@@ -339,7 +287,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             // added yet.
             run.events().enterPhase(Phase.REMOVE, "removing " + member.label());
             try {
-                services.removal().remove(run, member.memberId());
+                new MemberRemoval(services).remove(run, member.memberId());
                 return result.withNotice(result.notice()
                         .withDetail(member.label() + " was removed.")
                         .withNext(Steps.LEAVE
@@ -366,8 +314,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     // ---- undoing ----
 
     @Override
-    public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
-            throws InterruptedException {
+    OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner) throws InterruptedException {
         try {
             return revertChanges(cause, cluster, learner);
         } catch (RetryLaterException
@@ -375,7 +322,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 | UnitException
                 | CoordinationException
                 | OperationStoreException e) {
-            return replacement.unfinishedResult(cause).withDetail("Cannot undo the join: " + e.getMessage());
+            return unfinished(cause).withDetail("Cannot undo the join: " + e.getMessage());
         }
     }
 
@@ -385,20 +332,21 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         run.advance(Phase.REMOVE, "undoing the join");
         Notice notice = Notice.of("Join failed and was undone.").withDetail(cause);
         if (learner.isPresent()) {
-            replacement.removeLearner(learner.get());
+            removeLearner(learner.get());
             notice = notice.withDetail("The learner " + learner.get().id().hex() + " was removed.");
         }
-        Optional<ReplacedMember> removedMember = plan().deadMember()
+        Optional<ReplacedMember> removedMember = joinPlan()
+                .deadMember()
                 .filter(member -> cluster.find(member.memberId()).isEmpty());
         if (removedMember.isPresent()) {
             notice = notice.withDetail(
                     removedMember.get().label() + " remains removed, so omit --replace when you retry.");
         }
         localEtcd.unit().rescueTimer().disarm();
-        procedure.removeRecord(run.checkpoint());
+        removeRecord();
         stop.releaseLock();
         notice = notice.withDetails(restoreHost());
-        procedure.complete(run.checkpoint(), OperationState.FAILED);
+        complete(OperationState.FAILED);
         // A resumed join has no requested endpoint.
         String endpoint = run.request().endpoint();
         NextStep retry = endpoint == null ? Steps.join(cluster.servingVoters()) : Steps.join(URI.create(endpoint));
@@ -411,9 +359,9 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
      */
     private List<String> restoreHost()
             throws IOException, UnitException, OperationStoreException, InterruptedException {
-        DataDirectory data = services.memberData().directory();
-        List<Path> oldDataPaths = services.memberData().findMovedAside(run.checkpoint());
-        boolean restorable = plan().unblockOnUndo() && oldDataPaths.isEmpty();
+        DataDirectory data = memberData.directory();
+        List<Path> oldDataPaths = memberData.findMovedAside(run.checkpoint());
+        boolean restorable = joinPlan().unblockOnUndo() && oldDataPaths.isEmpty();
         if (!restorable) {
             data.blockStart(run.id(), "Join " + run.id() + " failed, so this host has no member.");
             try {
@@ -424,7 +372,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             }
         }
         data.deleteStaging();
-        procedure.switchToOrigin(run.checkpoint());
+        switchToOrigin();
         if (!restorable) {
             return Stream.concat(
                             Stream.of(
@@ -433,8 +381,84 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                     .toList();
         }
         // Once etcd may accept writes again, a restarted agent must not resume the join.
-        procedure.complete(run.checkpoint(), OperationState.FAILED);
-        return procedure.restoreEtcd(run.checkpoint()) ? List.of() : List.of("etcd stays stopped.");
+        complete(OperationState.FAILED);
+        return restoreEtcd() ? List.of() : List.of("etcd stays stopped.");
+    }
+
+    // ---- switching clusters ----
+
+    @Override
+    protected Optional<PendingWork> findResumeBlocker() {
+        switchToTarget();
+        ClusterView cluster = observer.observeCluster();
+        // The quorum of a replaced cluster does not return, so the join is resumed in order to fail.
+        if (!cluster.isListStale() || isSuperseded(cluster)) {
+            return Optional.empty();
+        }
+        return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("Join " + run.id()
+                + " is waiting for a quorum in cluster " + joinPlan().target().clusterId() + ".")));
+    }
+
+    /** Switches to the cluster to join, unless the agent has already switched and may have a newer member list. */
+    private void switchToTarget() {
+        Optional<String> currentId =
+                observer.observeCluster().members().map(list -> list.clusterId().hex());
+        if (!currentId.equals(Optional.of(joinPlan().target().clusterId()))) {
+            switchTo(joinPlan().target(), null);
+        }
+    }
+
+    /** Switches to the plan's target or origin. The high-water marks are replaced unless both are the same cluster. */
+    private void switchTo(@Nullable PersistedMembers members, @Nullable PersistedState marks) {
+        Runnable clusterSwitch = () -> replacement.otherClusters().moveTo(Optional.ofNullable(members));
+        PersistedMembers origin = joinPlan().origin();
+        if (origin != null && origin.toMemberList().equals(joinPlan().target().toMemberList())) {
+            clusterSwitch.run();
+        } else {
+            replacement.rollbacks().replaceDuring(marks, clusterSwitch);
+        }
+    }
+
+    @Override
+    protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
+        if (run.checkpoint().phase() != Phase.QUEUE && run.checkpoint().phase() != Phase.CHECK) {
+            switchToTarget();
+            removeRecord();
+        }
+        switchToOrigin();
+        restoreEtcd();
+        complete(OperationState.FAILED);
+    }
+
+    /** Removes the join's start inhibitor, and starts etcd if the plan says so and that is safe. Returns whether it did. */
+    private boolean restoreEtcd() throws UnitException {
+        memberData.removeStartInhibitor(run.id());
+        try {
+            if (joinPlan().startOnUndo()) {
+                lifecycle.starter().start();
+            }
+            return joinPlan().startOnUndo();
+        } catch (UnsafeStartException e) {
+            return false;
+        }
+    }
+
+    /** Removes the disruption record if it belongs to the join. The agent must have switched to the target cluster. */
+    private void removeRecord() throws CoordinationException {
+        services.coordination().record().clearIfOwnedBy(run.id());
+    }
+
+    /** Switches back to the cluster that the agent monitored before the join, if any. */
+    private void switchToOrigin() {
+        switchTo(joinPlan().origin(), joinPlan().originMarks());
+    }
+
+    /** Marks an undone join as finished, or restores the unfinished operation that preceded it. */
+    private void complete(OperationState state) throws OperationStoreException {
+        Optional<OperationCheckpoint> stored = services.coordination().store().read();
+        if (stored.isPresent() && stored.get().operationId().equals(run.id())) {
+            services.coordination().store().write(stored.get().afterUndo(state));
+        }
     }
 
     // ---- dry run ----
@@ -443,7 +467,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     @Override
     protected OperationResult dryRun() {
         enterDryRun();
-        Evaluation evaluation = gateCheck.evaluate(run.request());
+        Evaluation evaluation = gateCheck.evaluate(GateStage.withoutLock(run));
         evaluation.cluster().ifPresent(this::reportCluster);
         if (evaluation.alreadyJoined()) {
             return alreadyJoinedResult(evaluation);
@@ -459,11 +483,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         replaced.filter(member -> !member.live())
                 .ifPresent(member -> events.enterPhase(
                         Phase.REMOVE, "would remove " + member.label() + " from the cluster (irreversible)"));
-        events.enterPhase(
-                Phase.ADD, "would stop etcd and add " + run.node().memberName() + " as a learner (etcd 3.3: a voter)");
-        events.enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
-        events.enterPhase(Phase.MOVE_ASIDE, "would move any old data aside without deleting it");
-        events.enterPhase(Phase.PROMOTE, "would start etcd, and promote the new member once it has caught up");
+        reportPlan("would stop etcd and add " + run.node().memberName() + " as a learner (etcd 3.3: a voter)");
+        events.enterPhase(Phase.PROMOTE, "would promote the new member once it has caught up");
         replaced.filter(ReplacedMember::live)
                 .ifPresent(member -> events.enterPhase(
                         Phase.REMOVE, "would then remove " + member.label() + " from the cluster (irreversible)"));

@@ -2,13 +2,12 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.LocalData;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -17,17 +16,14 @@ import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.operation.ClusterObserver;
-import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.MemberStart;
 import io.etcdagent.daemon.operation.OperationAbortedException;
-import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.ResumableOperation;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -49,9 +45,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The irreversible part of a recovery or a join: removes the dead member, if any, and adds a new one, which copies its
- * data from the other members. Every step is idempotent, so a restarted agent can resume at the phase in the
- * checkpoint.
+ * Gives this host a new member: removes the dead member, if any, and adds a new one, which copies its data from the other
+ * members. A recovery and a join differ in how they find that cluster and that member, and in what a failure restores.
+ * Every step after the point of no return is idempotent, so a restarted agent can resume at the checkpoint's phase.
  *
  * <ul>
  *   <li>From {@link Phase#REMOVE} until the new data is installed, a start inhibitor makes every start of the unit exit
@@ -68,7 +64,7 @@ import org.slf4j.LoggerFactory;
  *       would block the member's recovery. It also ends if the cluster is rebuilt after the new data was installed.
  * </ul>
  */
-final class MemberReplacement {
+abstract class MemberReplacement extends ResumableOperation {
 
     private static final Logger log = LoggerFactory.getLogger(MemberReplacement.class);
 
@@ -117,52 +113,13 @@ final class MemberReplacement {
         }
     }
 
-    /** The steps that differ between a recovery and a join. */
-    interface Extension {
-
-        /** Called before each attempt to add the member. Throws if the member must not be added. */
-        default void beforeAdd(ReplacementContext context) throws RetryLaterException {}
-
-        /** Called if etcd refuses to add the member because the given voters are down. Returns the attempt's result. */
-        OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException;
-
-        /** Called once the member has been added, while no etcd is running on this host. */
-        default void beforeBootstrap() throws RetryLaterException, InterruptedException {}
-
-        /**
-         * Cleans up after a failed attempt and returns its result. Not called if the new member may be a voter.
-         *
-         * @param cluster a view whose member list is confirmed by a quorum
-         * @param learner the new member, if it has been added
-         */
-        OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner) throws InterruptedException;
-
-        /** Returns the start of the result's summary, such as "etcd-1 (1f) has joined cluster 2a". */
-        String describeOutcome();
-
-        /**
-         * Called once the new member is healthy, while the disruption record still exists. Must be idempotent.
-         *
-         * @param dataMatches whether the new member's data is known to match that of another member
-         * @return the result to report
-         */
-        OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException;
-    }
-
     /** An idempotent change to the cluster. */
     private interface Step {
         void run() throws EtcdException, RetryLaterException, InterruptedException;
     }
 
-    private final OperationRun run;
-    private final LocalEtcd localEtcd;
-    private final ClusterObserver observer;
-    private final EtcdConnections connections;
-    private final MemberLifecycle lifecycle;
-    private final EtcdFailover etcd;
-    private final MemberData memberData;
-    private final StagingEtcd stagingEtcd;
-    private final Extension extension;
+    final ReplacementServices replacement;
+    final MemberData memberData;
 
     private volatile boolean awaitingAcknowledgment;
     private volatile boolean acknowledged;
@@ -170,29 +127,70 @@ final class MemberReplacement {
     private boolean newDataLost;
     private @Nullable Deadline nextDataCheck;
 
-    MemberReplacement(
-            OperationRun run,
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            EtcdConnections connections,
-            MemberLifecycle lifecycle,
-            EtcdFailover etcd,
-            MemberData memberData,
-            StagingEtcd stagingEtcd,
-            Extension extension) {
-        this.run = run;
-        this.localEtcd = localEtcd;
-        this.observer = observer;
-        this.connections = connections;
-        this.lifecycle = lifecycle;
-        this.etcd = etcd;
-        this.memberData = memberData;
-        this.stagingEtcd = stagingEtcd;
-        this.extension = extension;
+    MemberReplacement(OperationRun run, OperationServices services, ReplacementServices replacement) {
+        super(run, services);
+        this.replacement = replacement;
+        this.memberData = replacement.memberData();
+    }
+
+    // ---- what differs between a recovery and a join ----
+
+    /** Checks the gates under the restart lock, writes the disruption record, and passes the point of no return. */
+    abstract ReplacementPlan prepare() throws OperationAbortedException, InterruptedException;
+
+    /** Undoes {@link #prepare}. Neither the members nor the data have been changed. */
+    abstract OperationResult abort(OperationAbortedException cause);
+
+    /** Checks that the member to remove is still dead after an interruption. Returns the attempt's result if not. */
+    abstract Optional<OperationResult> recheckRemoval() throws InterruptedException;
+
+    /** Called before each attempt to add the member. Throws if the member must not be added. */
+    void beforeAdd(ReplacementContext context) throws RetryLaterException {}
+
+    /** Called if etcd refuses to add the member because the given voters are down. Returns the attempt's result. */
+    abstract OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException;
+
+    /** Called once the member has been added, while no etcd is running on this host. */
+    void beforeBootstrap() throws RetryLaterException, InterruptedException {}
+
+    /**
+     * Cleans up after a failed attempt and returns its result. Not called if the new member may be a voter.
+     *
+     * @param cluster a view whose member list is confirmed by a quorum
+     * @param learner the new member, if it has been added
+     */
+    abstract OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
+            throws InterruptedException;
+
+    /** Returns the start of the result's summary, such as "etcd-1 (1f) has joined cluster 2a". */
+    abstract String describeOutcome();
+
+    /**
+     * Called once the new member is healthy, while the disruption record still exists. Must be idempotent.
+     *
+     * @param dataMatches whether the new member's data is known to match that of another member
+     * @return the result to report
+     */
+    abstract OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException;
+
+    // ---- the procedure ----
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        if (run.checkpoint().isCommittedMembershipChange()) {
+            return resume();
+        }
+        try {
+            return start(prepare());
+        } catch (OperationAbortedException e) {
+            return abort(e);
+        } finally {
+            stop.releaseLock();
+        }
     }
 
     /** Starts the replacement. This is the point of no return. */
-    OperationResult start(ReplacementPlan plan) throws InterruptedException {
+    private OperationResult start(ReplacementPlan plan) throws InterruptedException {
         setPlan(plan);
         try {
             blockStartIfEmpty();
@@ -209,28 +207,55 @@ final class MemberReplacement {
             run.takeOverRecord();
         } catch (OperationStoreException | CoordinationException e) {
             // The write may have succeeded despite the error. If it did not, crash recovery has nothing to undo.
-            return unfinishedResult("Cannot save the replacement plan: " + e.getMessage());
+            return unfinished("Cannot save the replacement plan: " + e.getMessage());
         }
-        return resume();
+        return replace();
     }
 
-    /** Takes the disruption record again after an interruption. Returns the attempt's result if that fails. */
-    Optional<OperationResult> restoreRecord(SafeStop stop) throws InterruptedException {
+    /** Takes the disruption record again, and goes on where a failure or an agent restart has interrupted. */
+    private OperationResult resume() throws InterruptedException {
+        Phase phase = run.checkpoint().phase();
+        run.events().enterPhase(phase, "resuming in phase " + phase.wireName());
         plan().added().ifPresent(run::setMember);
         try {
             stop.restoreRecord();
-            return Optional.empty();
         } catch (CoordinationException | OperationAbortedException e) {
             String cause = "Cannot restore the disruption record: " + e.getMessage();
-            return Optional.of(
-                    isSuperseded(run.checkpoint(), observer.observeCluster())
-                            ? handleFailure(cause)
-                            : unfinishedResult(cause));
+            return isSuperseded(observer.observeCluster()) ? handleFailure(cause) : unfinished(cause);
+        }
+        Optional<OperationResult> blocked = recheckRemoval();
+        return blocked.isPresent() ? blocked.get() : replace();
+    }
+
+    /** Reports what a dry run would do once the dead member has been removed. */
+    final void reportPlan(String addition) {
+        run.events().enterPhase(Phase.ADD, addition);
+        run.events().enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
+        run.events().enterPhase(Phase.MOVE_ASIDE, "would install the new data and keep the old data");
+        run.events().enterPhase(Phase.START, "would start etcd with its settings unchanged");
+    }
+
+    /**
+     * Writes the disruption record. An existing one of the replaced member is left unchanged until the point of no return.
+     */
+    final void writeOrReuseRecord() throws OperationAbortedException {
+        try {
+            Optional<Disruption> existing = run.findRecord();
+            if (existing.isPresent()) {
+                run.enterPhase(
+                        Phase.RECORD,
+                        "reusing the disruption record of this member: "
+                                + existing.get().describe());
+            } else {
+                stop.writeRecord();
+            }
+        } catch (CoordinationException e) {
+            throw OperationAbortedException.failed(e);
         }
     }
 
     /** Continues at the phase in the checkpoint. */
-    OperationResult resume() throws InterruptedException {
+    final OperationResult replace() throws InterruptedException {
         try {
             requireNotRemoved();
             if (isBefore(Phase.START)) {
@@ -239,7 +264,7 @@ final class MemberReplacement {
                 run.timerRenewal().arm();
                 List<Member> downVoters = replaceData(memberData.directory());
                 if (!downVoters.isEmpty()) {
-                    return extension.onAddRefused(downVoters);
+                    return onAddRefused(downVoters);
                 }
             }
             if (isBefore(Phase.VERIFY)) {
@@ -262,21 +287,21 @@ final class MemberReplacement {
     /** Undoes a failed attempt if that is safe. Otherwise, the engine resumes the operation later. */
     OperationResult handleFailure(String cause) throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
-        if (isSuperseded(run.checkpoint(), cluster)) {
+        if (isSuperseded(cluster)) {
             // The disruption record stays in the old cluster, which has no quorum to remove it.
             run.timerRenewal().disarm();
             return run.fail(Notice.of(run.checkpoint().kind().displayName() + " failed.")
                     .withDetail(SUPERSEDED));
         }
         if (cluster.members().isEmpty() || cluster.isListStale()) {
-            return unfinishedResult(cause);
+            return unfinished(cause);
         }
         Optional<Member> newMember = findNewMember(cluster);
         if (canRemove(newMember)) {
-            return extension.undo(cause, cluster, newMember);
+            return undo(cause, cluster, newMember);
         }
         if (!newDataLost) {
-            return unfinishedResult(cause);
+            return unfinished(cause);
         }
         return lifecycle.finish(
                 run,
@@ -330,7 +355,7 @@ final class MemberReplacement {
             if (!downVoters.isEmpty()) {
                 return downVoters;
             }
-            extension.beforeBootstrap();
+            beforeBootstrap();
             bootstrap(data, initialCluster);
             advanceDurably(Phase.MOVE_ASIDE, "installing the new data");
             stopAndBlockStart(data, blockReason());
@@ -341,7 +366,8 @@ final class MemberReplacement {
     }
 
     /** Acknowledges a reported data mismatch. Returns false if there is none. May be called from any thread. */
-    boolean acknowledge() {
+    @Override
+    protected boolean acknowledge() {
         if (!awaitingAcknowledgment) {
             return false;
         }
@@ -361,18 +387,16 @@ final class MemberReplacement {
         return PHASES.indexOf(run.checkpoint().phase()) < PHASES.indexOf(phase);
     }
 
-    OperationResult unfinishedResult(String cause) {
-        Notice notice = Notice.of(run.checkpoint().kind().displayName() + " is not finished.")
-                .withDetail(cause)
-                .withDetail("Other restarts are blocked while the agent retries.")
-                .withNext("To follow the progress", "etcd-agentctl status");
-        if (plan().added().isPresent() && !isBefore(Phase.PROMOTE)) {
-            notice = notice.withNext(new NextStep(
-                            "To abort, remove the new member",
-                            etcdctl("member remove " + plan().added().get().hex()))
-                    .optional());
+    @Override
+    protected final OperationResult unfinished(String cause) {
+        OperationResult result = super.unfinished(cause).withDetail("Other restarts are blocked in the meantime.");
+        if (plan().added().isEmpty() || isBefore(Phase.PROMOTE)) {
+            return result;
         }
-        return OperationResult.unfinished(notice);
+        NextStep abort = new NextStep(
+                "To abort, remove the new member",
+                etcdctl("member remove " + plan().added().get().hex()));
+        return result.withNotice(result.notice().withNext(abort.optional()));
     }
 
     // ---- remove the dead member ----
@@ -455,7 +479,7 @@ final class MemberReplacement {
     }
 
     private void removeMember(MemberId id) throws EtcdException {
-        etcd.call(CALL_TIMEOUT, (member, timeout) -> member.removeMember(id, timeout));
+        services.etcd().call(CALL_TIMEOUT, (member, timeout) -> member.removeMember(id, timeout));
     }
 
     // ---- add the new member ----
@@ -470,15 +494,15 @@ final class MemberReplacement {
             if (existingMember.isPresent()) {
                 addedMember = existingMember.get();
             } else {
-                extension.beforeAdd(context);
+                beforeAdd(context);
                 List<URI> urls = context.configuredMember().peerUrls();
                 if (context.cluster().statuses().findAny().isEmpty()) {
                     throw new EtcdException(EtcdException.Kind.UNREACHABLE, "no member has reported its version");
                 }
                 boolean asLearner = context.supportsLearners();
                 try {
-                    addedMember =
-                            etcd.call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
+                    addedMember = services.etcd()
+                            .call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
                 } catch (EtcdException e) {
                     downVoters.addAll(awaitContext().votersBlockingAdd(plan()));
                     if (downVoters.isEmpty()) {
@@ -549,7 +573,7 @@ final class MemberReplacement {
                 .max()
                 .orElse(0);
         for (int attempt = 1; ; attempt++) {
-            try (StagingEtcd.Instance instance = stagingEtcd.start(data.staging(), initialCluster)) {
+            try (StagingEtcd.Instance instance = replacement.stagingEtcd().start(data.staging(), initialCluster)) {
                 if (awaitReady(instance, expectedBytes)) {
                     instance.requestStop();
                     poller().poll(run.time().after(STAGING_STOP_TIMEOUT), instance::isRunning, running -> !running);
@@ -637,12 +661,12 @@ final class MemberReplacement {
     }
 
     /** Returns whether the new member was installed for a cluster that has since been replaced. */
-    static boolean isSuperseded(OperationCheckpoint checkpoint, ClusterView cluster) {
-        return checkpoint.hasReachedStart() && cluster.successor().isPresent();
+    final boolean isSuperseded(ClusterView cluster) {
+        return run.checkpoint().hasReachedStart() && cluster.successor().isPresent();
     }
 
     private void requireNotSuperseded(ClusterView cluster) throws RetryLaterException {
-        if (isSuperseded(run.checkpoint(), cluster)) {
+        if (isSuperseded(cluster)) {
             throw new RetryLaterException(SUPERSEDED);
         }
     }
@@ -662,8 +686,7 @@ final class MemberReplacement {
     /** Keeps etcd running until the new member is healthy. Returns the gates that still fail at the deadline. */
     private List<GateView> awaitHealthy(MemberStart memberStart) throws RetryLaterException, InterruptedException {
         List<GateView> failedGates = memberStart.startAndAwaitHealthy(
-                newDeadline(),
-                observation -> isSuperseded(run.checkpoint(), observation.cluster()) || hasLostData(observation));
+                newDeadline(), observation -> isSuperseded(observation.cluster()) || hasLostData(observation));
         if (newDataLost) {
             throw dataLostException();
         }
@@ -739,7 +762,7 @@ final class MemberReplacement {
                         .flatMap(observation -> observation.endpoint().stream())
                         .findFirst()
                         .orElseThrow(() -> new EtcdException(EtcdException.Kind.NO_LEADER, "no leader is reachable"));
-                connections.get(leader).promoteMember(id, CALL_TIMEOUT);
+                services.connections().get(leader).promoteMember(id, CALL_TIMEOUT);
             }
         });
     }
@@ -748,7 +771,7 @@ final class MemberReplacement {
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates = awaitHealthy(lifecycle.newStart(run));
         if (!failedGates.isEmpty()) {
-            return unfinishedResult(run.node().label() + " has joined the cluster but is not healthy.")
+            return unfinished(run.node().label() + " has joined the cluster but is not healthy.")
                     .withGates(failedGates);
         }
         if (!plan().staysLearner()) {
@@ -757,7 +780,7 @@ final class MemberReplacement {
         // The data is not compared, because a learner does not serve HashKV.
         return finish(
                 OperationState.SUCCEEDED,
-                Notice.of(extension.describeOutcome() + " and remains a learner.")
+                Notice.of(describeOutcome() + " and remains a learner.")
                         .withNext(
                                 "To promote it",
                                 etcdctl("member promote " + run.node().member().hex())));
@@ -769,7 +792,7 @@ final class MemberReplacement {
     private OperationResult compareData() throws RetryLaterException, InterruptedException {
         run.advance(Phase.COMPARE, "comparing the data with another member");
         ComparisonResult result = compare();
-        Notice successNotice = Notice.of(extension.describeOutcome() + " and is healthy.");
+        Notice successNotice = Notice.of(describeOutcome() + " and is healthy.");
         if (result instanceof ComparisonResult.Equal equal) {
             return finish(
                     OperationState.SUCCEEDED,
@@ -782,8 +805,7 @@ final class MemberReplacement {
             // etcd may have crashed during the first full scan of its database file.
             List<GateView> failedGates = awaitHealthy(memberStart);
             if (!failedGates.isEmpty()) {
-                return unfinishedResult(run.node().label() + " is no longer healthy.")
-                        .withGates(failedGates);
+                return unfinished(run.node().label() + " is no longer healthy.").withGates(failedGates);
             }
             return finish(
                     OperationState.SUCCEEDED,
@@ -805,7 +827,7 @@ final class MemberReplacement {
         }
         return finish(
                 OperationState.FAILED,
-                Notice.of(extension.describeOutcome() + ", but its data differs from that of the other members.")
+                Notice.of(describeOutcome() + ", but its data differs from that of the other members.")
                         .withDetail(mismatch)
                         .withDetail("An operator acknowledged the mismatch."));
     }
@@ -832,7 +854,8 @@ final class MemberReplacement {
             ClusterView cluster = awaitContext().cluster();
             CompletableFuture<ComparisonResult> future = new CompletableFuture<>();
             run.callWithHeartbeat(
-                    "compare", () -> future.complete(DataComparison.compare(memberId, cluster, connections)));
+                    "compare",
+                    () -> future.complete(DataComparison.compare(memberId, cluster, services.connections())));
             ComparisonResult result = future.join();
             if (!(result instanceof ComparisonResult.Inconclusive inconclusive) || deadline.isExpired()) {
                 return result;
@@ -852,7 +875,7 @@ final class MemberReplacement {
 
     private OperationResult finish(OperationState state, Notice outcome, boolean dataMatches)
             throws InterruptedException {
-        OperationResult result = extension.beforeCleanup(OperationResult.of(state, outcome), dataMatches);
+        OperationResult result = beforeCleanup(OperationResult.of(state, outcome), dataMatches);
         List<Path> oldDataPaths = memberData.findMovedAside(run.checkpoint());
         Notice notice = result.notice()
                 .withDetails(oldDataPaths.stream()
@@ -893,11 +916,11 @@ final class MemberReplacement {
 
     /** Waits for a quorum-confirmed member list and returns the resulting context. */
     private ReplacementContext awaitContext() throws RetryLaterException, InterruptedException {
-        return poller().pollUntilPresent(newDeadline(), this::observeContext)
+        return poller().pollUntilPresent(newDeadline(), this::observeConfirmedContext)
                 .orElseThrow(() -> new RetryLaterException("Cannot read the member list without a quorum."));
     }
 
-    private Optional<ReplacementContext> observeContext() throws RetryLaterException {
+    private Optional<ReplacementContext> observeConfirmedContext() throws RetryLaterException {
         ClusterView cluster = observer.observeCluster();
         requireNotSuperseded(cluster);
         Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();

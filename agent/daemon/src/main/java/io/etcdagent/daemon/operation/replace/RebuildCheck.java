@@ -25,6 +25,7 @@ import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.datadir.wal.WalWrites;
 import java.io.IOException;
 import java.net.URI;
@@ -90,21 +91,14 @@ public final class RebuildCheck {
     private final Function<ClusterId, HighWaterMark> highWaterLookup;
     private final String probeKey;
 
-    RebuildCheck(
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            EtcdConnections connections,
-            RestoredData restoredData,
-            OtherClusterDetector otherClusters,
-            Function<ClusterId, HighWaterMark> highWaterLookup,
-            String probeKey) {
-        this.localEtcd = localEtcd;
-        this.observer = observer;
-        this.connections = connections;
-        this.restoredData = restoredData;
-        this.otherClusters = otherClusters;
-        this.highWaterLookup = highWaterLookup;
-        this.probeKey = probeKey;
+    RebuildCheck(OperationServices services, ReplacementServices replacement) {
+        this.localEtcd = services.localEtcd();
+        this.observer = services.observer();
+        this.connections = services.connections();
+        this.restoredData = replacement.restoredData();
+        this.otherClusters = replacement.otherClusters();
+        this.highWaterLookup = replacement.rollbacks()::highWaterMark;
+        this.probeKey = services.keys().spaceCheck();
     }
 
     /**

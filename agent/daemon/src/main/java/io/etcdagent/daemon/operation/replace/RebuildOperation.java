@@ -11,24 +11,26 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.MemberLifecycle;
-import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.ResumableOperation;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildEvidence;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -42,6 +44,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -61,7 +64,7 @@ import org.slf4j.LoggerFactory;
  * again immediately before that point, including after an agent restart. Until then, a failure leaves the unit and the
  * data unchanged.
  */
-final class RebuildOperation extends Operation {
+public final class RebuildOperation extends ResumableOperation {
 
     private static final Logger log = LoggerFactory.getLogger(RebuildOperation.class);
 
@@ -72,13 +75,9 @@ final class RebuildOperation extends Operation {
             "The revision was not bumped (requires etcd 3.4.27+ or 3.5.10+), so watch clients may miss changes."
                     + " Restart all of them, including kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
-    private final LocalEtcd localEtcd;
-    private final MemberLifecycle lifecycle;
-    private final ReplacementProcedure procedure;
     private final RebuildCheck check;
     private final RestoredData restoredData;
     private final OtherClusterDetector otherClusters;
-    private final String rebuildKey;
 
     /** The backup to restore, or empty to use the local member's data. A resumed rebuild reads its manifest instead. */
     private final Optional<String> backup = Optional.ofNullable(run.request().backup());
@@ -89,23 +88,11 @@ final class RebuildOperation extends Operation {
     /** The members of the new cluster, once it is serving. */
     private List<Member> newMembers = List.of();
 
-    RebuildOperation(
-            OperationRun run,
-            LocalEtcd localEtcd,
-            MemberLifecycle lifecycle,
-            ReplacementProcedure procedure,
-            RebuildCheck check,
-            RestoredData restoredData,
-            OtherClusterDetector otherClusters,
-            String rebuildKey) {
-        super(run);
-        this.localEtcd = localEtcd;
-        this.lifecycle = lifecycle;
-        this.procedure = procedure;
-        this.check = check;
-        this.restoredData = restoredData;
-        this.otherClusters = otherClusters;
-        this.rebuildKey = rebuildKey;
+    public RebuildOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
+        super(run, services);
+        this.check = new RebuildCheck(services, replacement);
+        this.restoredData = replacement.restoredData();
+        this.otherClusters = replacement.otherClusters();
     }
 
     @Override
@@ -121,20 +108,39 @@ final class RebuildOperation extends Operation {
             return createCluster();
         } catch (OperationAbortedException e) {
             restoredData.deleteStaged();
-            OperationResult result = procedure.undo(run, e);
+            OperationResult result = undoAndRestart(e);
             if (resumed && !result.unfinished()) {
                 // A previous agent process may have armed the timer.
                 run.timerRenewal().disarm();
             }
             return result;
         } catch (UnitException | IOException | OperationStoreException e) {
-            return unfinishedResult(FileErrors.describe(e));
+            return unfinished(FileErrors.describe(e));
         }
     }
 
-    private static OperationResult unfinishedResult(String cause) {
-        return OperationResult.unfinished(
-                Notice.of("Rebuild is not finished. The agent keeps retrying.").withDetail(cause));
+    @Override
+    protected Optional<PendingWork> findResumeBlocker() {
+        // A rebuild that has lost its data is resumed in order to fail.
+        if (!run.checkpoint().hasReachedStart() || hasLostData()) {
+            return Optional.empty();
+        }
+        try {
+            localEtcd.connection().linearizableRead(CALL_TIMEOUT);
+            return Optional.empty();
+        } catch (EtcdException e) {
+            // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.
+            return Optional.of(new PendingWork.MemberUnhealthy(
+                    Notice.of("Rebuild " + run.id() + " is waiting for etcd to serve the new data.")
+                            .withDetail(e.getMessage())
+                            .withNext(NextStep.diagnose())));
+        }
+    }
+
+    @Override
+    protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
+        restoredData.deleteStaged();
+        super.cleanUp();
     }
 
     // ---- before the point of no return ----
@@ -199,11 +205,7 @@ final class RebuildOperation extends Operation {
             // data.
             run.timerRenewal().arm();
         }
-        try {
-            lifecycle.stopEtcd();
-        } catch (UnitException e) {
-            throw OperationAbortedException.failed("Cannot stop etcd", e);
-        }
+        stop.stopEtcdOrAbort();
     }
 
     /** Stages the new data and returns its revision. */
@@ -281,10 +283,9 @@ final class RebuildOperation extends Operation {
     }
 
     private List<GateView> checkGates(RebuildEvidence evidence) {
-        List<GateView> gates =
-                new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), GateCheck.overrides(run.request())));
-        gates.add(PreflightGate.checkReplacement(
-                localEtcd.runPreflight(), OperationKind.REBUILD, GateCheck.overrides(run.request())));
+        Set<GateId> overrides = GateStage.withoutLock(run).overrides();
+        List<GateView> gates = new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), overrides));
+        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD, overrides));
         if (Gate.failed(gates).isEmpty()) {
             gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request()));
         }
@@ -325,7 +326,7 @@ final class RebuildOperation extends Operation {
             return failWithoutData();
         }
         if (!failedGates.isEmpty()) {
-            return unfinishedResult(run.node().label() + " has formed a new cluster but is not healthy yet.")
+            return unfinished(run.node().label() + " has formed a new cluster but is not healthy yet.")
                     .withGates(failedGates);
         }
         Map<URI, MemberList> conflictingClusters = otherClusters.scan();
@@ -402,9 +403,11 @@ final class RebuildOperation extends Operation {
         try {
             localEtcd
                     .connection()
-                    .commit(Transaction.begin().put(rebuildKey, VersionedJson.write(record)), CALL_TIMEOUT);
+                    .commit(
+                            Transaction.begin().put(services.keys().rebuild(), VersionedJson.write(record)),
+                            CALL_TIMEOUT);
         } catch (EtcdException e) {
-            log.warn("Cannot write {}: {}", rebuildKey, e.getMessage());
+            log.warn("Cannot write {}: {}", services.keys().rebuild(), e.getMessage());
         }
     }
 

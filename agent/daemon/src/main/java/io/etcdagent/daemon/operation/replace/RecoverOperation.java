@@ -1,50 +1,57 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.decision.advice.Steps;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.gates.DataVerdict;
 import io.etcdagent.daemon.decision.gates.Gate;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
-import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.decision.gates.GateInput;
+import io.etcdagent.daemon.decision.gates.PreflightGate;
+import io.etcdagent.daemon.decision.gates.RecoverGates;
+import io.etcdagent.daemon.decision.gates.RecoverGates.RecoverContext;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.operation.ClusterObserver;
-import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.MemberLifecycle;
-import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Replaces the dead local member with a new one that copies its data from the other members. Until the dead member is
  * removed, neither the cluster nor the disk is changed, and any failure aborts the recovery. {@link MemberReplacement}
  * performs the remaining steps, which cannot be undone and are resumed after an agent restart.
  */
-final class RecoverOperation extends Operation implements MemberReplacement.Extension {
+public final class RecoverOperation extends MemberReplacement {
 
     /**
      * The maximum time from arming the rescue timer to the point of no return. Stopping etcd may take half of this
@@ -56,90 +63,143 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     private static final Set<GateId> REMOVAL_GATES =
             Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_AFTER_STOP, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
-    private final LocalEtcd localEtcd;
-    private final ClusterObserver observer;
-    private final EtcdConnections connections;
-    private final MemberLifecycle lifecycle;
-    private final ReplacementProcedure procedure;
-    private final RecoverGateCheck gateCheck;
-    private final SafeStop stop;
-    private final MemberReplacement replacement;
-    private final MemberData memberData;
+    /** The maximum time to wait for a gap between two invocations while etcd is in a restart loop. */
+    private static final Duration RESTART_LOOP_TIMEOUT = Duration.ofSeconds(10);
 
-    RecoverOperation(
-            OperationRun run,
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            EtcdConnections connections,
-            MemberLifecycle lifecycle,
-            ReplacementProcedure procedure,
-            RecoverGateCheck gateCheck,
-            EtcdFailover etcd,
-            MemberData memberData,
-            StagingEtcd stagingEtcd) {
-        super(run);
-        this.localEtcd = localEtcd;
-        this.observer = observer;
-        this.connections = connections;
-        this.lifecycle = lifecycle;
-        this.procedure = procedure;
-        this.gateCheck = gateCheck;
-        this.stop = lifecycle.newStop(run, gateCheck);
-        this.replacement = new MemberReplacement(
-                run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd, this);
-        this.memberData = memberData;
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
+
+    /** Kept once the record is written, because stopping etcd would change the diagnosis. */
+    private @Nullable DataVerdict verdict;
+
+    public RecoverOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
+        super(run, services, replacement);
     }
 
     @Override
-    protected boolean acknowledge() {
-        return replacement.acknowledge();
-    }
-
-    @Override
-    protected OperationResult run() throws InterruptedException {
-        if (run.checkpoint().isCommittedMembershipChange()) {
-            return resume();
-        }
+    ReplacementPlan prepare() throws OperationAbortedException, InterruptedException {
+        stop.acquireLock();
+        stop.awaitGates();
         try {
-            stop.acquireLock();
-            stop.awaitGates();
+            // The snapshot can take minutes, and a reboot would start etcd without data.
             blockStartIfEmpty();
-            takeSnapshot();
-            writeOrReuseRecord();
-            if (!run.mustStayStopped()) {
-                // If etcd was stopped deliberately, the timer must not start it if the agent crashes.
-                stop.armRescueTimer(COMMIT_TIMEOUT);
-            }
-            run.recordInvocationId();
-            run.enterPhase(Phase.STOP, "ensuring that etcd is stopped");
-            stop.recheck();
-            stopEtcd();
-            gateCheck.compareStoppedData(run);
-            ReplacementPlan plan = plan();
-            // Check again, because the stop affects the cluster if the member was actually running.
-            stop.recheckAndCommit();
-            return replacement.start(plan);
-        } catch (OperationAbortedException e) {
-            memberData.removeStartInhibitor(run.id());
-            return procedure.undo(run, e);
-        } finally {
-            stop.releaseLock();
-        }
-    }
-
-    // ---- before the point of no return ----
-
-    /**
-     * Creates the start inhibitor early, because the snapshot can take minutes and a reboot would start etcd without
-     * data.
-     */
-    private void blockStartIfEmpty() throws OperationAbortedException {
-        try {
-            replacement.blockStartIfEmpty();
         } catch (IOException e) {
             throw OperationAbortedException.failed("Cannot block etcd from starting", e);
         }
+        takeSnapshot();
+        writeOrReuseRecord();
+        if (!run.mustStayStopped()) {
+            // If etcd was stopped deliberately, the timer must not start it if the agent crashes.
+            stop.armRescueTimer(COMMIT_TIMEOUT);
+        }
+        run.recordInvocationId();
+        run.enterPhase(Phase.STOP, "ensuring that etcd is stopped");
+        stop.recheck();
+        stop.stopEtcdOrAbort();
+        compareStoppedData();
+        ReplacementPlan plan = observeContext()
+                .orElseThrow(() -> OperationAbortedException.failed("Cannot determine which member to replace."))
+                .plan();
+        // Check again, because the stop affects the cluster if the member was actually running.
+        stop.recheckAndCommit();
+        return plan;
     }
+
+    @Override
+    OperationResult abort(OperationAbortedException cause) {
+        memberData.removeStartInhibitor(run.id());
+        return undoAndRestart(cause);
+    }
+
+    @Override
+    protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
+        memberData.removeStartInhibitor(run.id());
+        super.cleanUp();
+    }
+
+    // ---- gates ----
+
+    /** Repeats an evaluation until it falls between two invocations of a restart loop. */
+    @Override
+    protected List<GateView> checkGates(GateStage stage) {
+        Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
+        while (true) {
+            Optional<UnitState> before = readUnit();
+            List<GateView> gates = evaluate(stage);
+            if (deadline.isExpired() || !isInconclusive(gates, before)) {
+                return gates;
+            }
+            try {
+                run.sleep(POLL_INTERVAL);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                return gates;
+            }
+        }
+    }
+
+    /**
+     * In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that overlaps
+     * such an invocation sees a live member or changed files.
+     *
+     * @param before the state of the unit before the evaluation
+     */
+    private boolean isInconclusive(List<GateView> gates, Optional<UnitState> before) {
+        return hasLocalFailure(gates)
+                && readUnit()
+                        .filter(after -> !before.equals(Optional.of(after))
+                                || (after.isInRestartLoop() && !after.isAutoRestarting()))
+                        .isPresent();
+    }
+
+    private Optional<UnitState> readUnit() {
+        try {
+            return Optional.of(localEtcd.unit().state());
+        } catch (UnitException ignored) {
+            // The gates report this error.
+            return Optional.empty();
+        }
+    }
+
+    private static boolean hasLocalFailure(List<GateView> gates) {
+        return Gate.failed(gates).stream()
+                .anyMatch(gate -> gate.is(GateId.MEMBER_DEAD) || gate.is(GateId.LOSS_ACCEPTED));
+    }
+
+    private List<GateView> evaluate(GateStage stage) {
+        // A recovery takes over an existing record of the local member, so that record does not block it.
+        GateInput input =
+                services.gates().collect(stage, (cluster, record) -> run.node().isOriginOf(record));
+        if (verdict == null || !stage.recordWritten()) {
+            Assessment assessment = localEtcd.assess(input.observation());
+            verdict = new DataVerdict(assessment.uniqueWrites(), DataVerdict.findDoubt(assessment));
+        }
+        long maxDbSize = input.cluster().maxDbSize();
+        RecoverContext context = new RecoverContext(
+                input.observation(),
+                input.lock(),
+                input.record(),
+                input.configuredMember(),
+                replacement.stagingEtcd().check(),
+                memberData.check(maxDbSize, maxDbSize),
+                input.manualCommands());
+        List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
+        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER, stage.overrides()));
+        if (input.configuredMember().isPresent()) {
+            gates.add(verdict.check(input.configuredMember().get(), gates, run.request()));
+        }
+        return gates;
+    }
+
+    /** Compares the data again, now that etcd can no longer change it. The next evaluation uses the result. */
+    private void compareStoppedData() {
+        HealthObservation observation = observer.observe();
+        DataVerdict stopped = Objects.requireNonNull(verdict)
+                .and(replacement.inspector().compare(observation, observation.cluster()));
+        verdict = stopped;
+        run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(stopped.isRedundant()));
+    }
+
+    // ---- before the point of no return ----
 
     /** Takes a snapshot of a healthy voter, preferring a follower to avoid load on the leader. */
     private void takeSnapshot() throws OperationAbortedException {
@@ -153,7 +213,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         ProgressReporter reporter = new ProgressReporter(run);
         try {
             VerifiedSnapshot snapshot = memberData.takeSnapshot(
-                    connections.get(source.endpoint().orElseThrow()), run.id(), run.time(), progress -> {
+                    services.connections().get(source.endpoint().orElseThrow()), run.id(), run.time(), progress -> {
                         run.events().recordHeartbeat();
                         reporter.reportIfDue(() -> "received " + progress.describe());
                     });
@@ -164,47 +224,18 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
     }
 
-    /**
-     * Writes the disruption record. An existing record of this member is left unchanged until the point of no return.
-     */
-    private void writeOrReuseRecord() throws OperationAbortedException {
-        Optional<Disruption> existingRecord;
-        try {
-            existingRecord = run.findRecord();
-        } catch (CoordinationException e) {
-            throw OperationAbortedException.failed(e);
-        }
-        if (existingRecord.isPresent()) {
-            run.enterPhase(
-                    Phase.RECORD,
-                    "reusing the disruption record of this member: "
-                            + existingRecord.get().describe());
-        } else {
-            stop.writeRecord();
-        }
-    }
-
-    private void stopEtcd() throws OperationAbortedException, InterruptedException {
-        try {
-            lifecycle.stopEtcd();
-        } catch (UnitException e) {
-            throw OperationAbortedException.failed("Cannot stop etcd", e);
-        }
-    }
-
-    private ReplacementPlan plan() throws OperationAbortedException {
+    private Optional<ReplacementContext> observeContext() {
         ClusterView cluster = observer.observeCluster();
-        Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
-        if (configuredMember.isEmpty() || cluster.members().isEmpty()) {
-            throw OperationAbortedException.failed("Cannot determine which member to replace.");
-        }
-        return new ReplacementContext(configuredMember.get(), cluster).plan();
+        return localEtcd
+                .configuredMember()
+                .filter(member -> cluster.members().isPresent())
+                .map(member -> new ReplacementContext(member, cluster));
     }
 
     // ---- after the point of no return ----
 
     @Override
-    public void beforeAdd(ReplacementContext context) throws RetryLaterException {
+    void beforeAdd(ReplacementContext context) throws RetryLaterException {
         Optional<String> conflict = context.findConflict();
         if (conflict.isPresent()) {
             throw new RetryLaterException(conflict.get());
@@ -216,40 +247,38 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
      * their recovery. This is safe: this node has no member, and the gates prevent any stop while a voter is down.
      */
     @Override
-    public OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException {
+    OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException {
         run.timerRenewal().disarm();
         try {
             run.removeRecord();
         } catch (CoordinationException e) {
             throw new RetryLaterException("Cannot remove the disruption record", e);
         }
-        return OperationResult.unfinished(describeSuspension(run.id(), downVoters));
+        return OperationResult.unfinished(describeSuspension(downVoters));
     }
 
-    static Notice describeSuspension(String operationId, List<Member> downVoters) {
+    private Notice describeSuspension(List<Member> downVoters) {
         String labels = Member.labels(downVoters);
-        return Notice.of("Recovery " + operationId + " is suspended while another voter is down: " + labels + ".")
+        return Notice.of("Recovery " + run.id() + " is suspended while another voter is down: " + labels + ".")
                 .withDetail("The dead member was removed, but etcd refuses to add the new one.")
                 .withDetail("The agent resumes the recovery once all other voters are healthy or removed.");
     }
 
     /** Ends a recovery that has removed the dead member but cannot add a new one. The recovery can be run again. */
     @Override
-    public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
-            throws InterruptedException {
-        boolean deadMemberListed =
-                replacement.plan().removed().flatMap(cluster::find).isPresent();
+    OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner) throws InterruptedException {
+        boolean deadMemberListed = plan().removed().flatMap(cluster::find).isPresent();
         if (deadMemberListed && run.checkpoint().phase() == Phase.REMOVE) {
-            return replacement.unfinishedResult(cause);
+            return unfinished(cause);
         }
         try {
             if (learner.isPresent()) {
-                replacement.removeLearner(learner.get());
+                removeLearner(learner.get());
             }
             run.timerRenewal().disarm();
             run.removeRecord();
         } catch (RetryLaterException | CoordinationException e) {
-            return replacement.unfinishedResult(cause).withDetail("Cannot clean up: " + e.getMessage());
+            return unfinished(cause).withDetail("Cannot clean up: " + e.getMessage());
         }
         if (deadMemberListed) {
             // etcd is left as it is, because that member may be serving.
@@ -260,7 +289,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
                 Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
         try {
             DataDirectory data = memberData.directory();
-            replacement.stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
+            stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
             data.deleteStaging();
         } catch (RetryLaterException | IOException e) {
             // A failing disk is a likely cause of the failure, so a cleanup error must not prevent the recovery from
@@ -273,26 +302,17 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     }
 
     @Override
-    public String describeOutcome() {
+    String describeOutcome() {
         return run.node().label() + " has replaced "
-                + replacement.plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
+                + plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
     }
 
     @Override
-    public OperationResult beforeCleanup(OperationResult result, boolean dataMatches) {
+    OperationResult beforeCleanup(OperationResult result, boolean dataMatches) {
         return result.withDetail("A snapshot was saved before the recovery: " + memberData.snapshotPath(run.id()));
     }
 
     // ---- resuming ----
-
-    /** Resumes a recovery that a failure or an agent restart interrupted after its point of no return. */
-    private OperationResult resume() throws InterruptedException {
-        Phase phase = run.checkpoint().phase();
-        run.events().enterPhase(phase, "resuming the replacement in phase " + phase.wireName());
-        Optional<OperationResult> blockedResult =
-                replacement.restoreRecord(stop).or(() -> phase == Phase.REMOVE ? recheckRemoval() : Optional.empty());
-        return blockedResult.isPresent() ? blockedResult.get() : replacement.resume();
-    }
 
     /**
      * Checks again whether the dead member can be removed. It may have been repaired manually in the meantime, or
@@ -300,13 +320,17 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
      *
      * @return the result of this attempt, or empty if the recovery can continue
      */
-    private Optional<OperationResult> recheckRemoval() {
+    @Override
+    Optional<OperationResult> recheckRemoval() {
+        if (run.checkpoint().phase() != Phase.REMOVE) {
+            return Optional.empty();
+        }
         ClusterView cluster = observer.observeCluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             // An unconfirmed list could wrongly suggest that the member was already removed.
-            return Optional.of(unfinishedResult("Cannot read the member list without a quorum."));
+            return Optional.of(unfinished("Cannot read the member list without a quorum."));
         }
-        Optional<Member> deadMember = replacement.plan().removed().flatMap(cluster::find);
+        Optional<Member> deadMember = plan().removed().flatMap(cluster::find);
         if (deadMember.isEmpty()) {
             return Optional.empty();
         }
@@ -317,24 +341,59 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
                     OperationState.FAILED,
                     "Recovery abandoned: " + label + " was started externally and is healthy again.");
             try {
-                procedure.cleanUp(run.checkpoint());
+                cleanUp();
                 return Optional.of(result);
-            } catch (CoordinationException | OperationStoreException e) {
+            } catch (CoordinationException | OperationStoreException | UnitException e) {
                 return Optional.of(result.withPendingCleanup("Cleanup failed: " + e.getMessage()));
             }
         }
-        List<GateView> failedGates = Gate.failed(gateCheck.dryRun(run.request())).stream()
+        List<GateView> failedGates = Gate.failed(evaluate(GateStage.withoutLock(run))).stream()
                 .filter(gate -> REMOVAL_GATES.stream().anyMatch(gate::is))
                 .toList();
         return failedGates.isEmpty()
                 ? Optional.empty()
-                : Optional.of(unfinishedResult("Cannot remove " + label + " until the gates pass.")
+                : Optional.of(unfinished("Cannot remove " + label + " until the gates pass.")
                         .withGates(failedGates));
     }
 
-    private static OperationResult unfinishedResult(String cause) {
-        return OperationResult.unfinished(
-                Notice.of("Recovery is not finished. The agent keeps retrying.").withDetail(cause));
+    @Override
+    protected Optional<PendingWork> findResumeBlocker() {
+        ClusterView cluster = observer.observeCluster();
+        if (cluster.isListStale() && !isSuperseded(cluster)) {
+            memberData.completeInstallation(run.checkpoint());
+            // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
+            return Optional.of(
+                    new PendingWork.MemberUnhealthy(Notice.of("Recovery " + run.id() + " is waiting for a quorum.")
+                            .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
+                                    + memberData.snapshotPath(run.id()))));
+        }
+        return checkSuspension(cluster);
+    }
+
+    /**
+     * Returns what a suspended recovery is waiting for, or empty if it can continue. A suspended recovery must not
+     * reacquire the disruption record, because the down voter's own recovery needs the record.
+     */
+    private Optional<PendingWork> checkSuspension(ClusterView cluster) {
+        ReplacementPlan plan = run.checkpoint().replacement();
+        if (run.checkpoint().phase() != Phase.ADD || plan == null) {
+            return Optional.empty();
+        }
+        List<Member> downVoters = localEtcd
+                .configuredMember()
+                .map(configured -> new ReplacementContext(configured, cluster).votersBlockingAdd(plan))
+                .orElse(List.of());
+        try {
+            if (downVoters.isEmpty()
+                    || services.coordination().record().readIfOwnedBy(run.id()).isPresent()) {
+                return Optional.empty();
+            }
+            return Optional.of(new PendingWork.MemberUnhealthy(describeSuspension(downVoters)));
+        } catch (CoordinationException e) {
+            return Optional.of(
+                    new PendingWork.MemberUnhealthy(Notice.of("Recovery " + run.id() + " cannot be resumed yet.")
+                            .withDetail(e.getMessage())));
+        }
     }
 
     // ---- dry run ----
@@ -342,14 +401,9 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     /** Checks the gates and reports the planned steps. */
     @Override
     protected OperationResult dryRun() {
-        enterDryRun();
-        List<GateView> gates = gateCheck.awaitConclusive(run, () -> gateCheck.dryRun(run.request()));
-        ClusterView cluster = observer.observeCluster();
-        Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
-        if (configuredMember.isPresent() && cluster.members().isPresent()) {
-            reportPlan(new ReplacementContext(configuredMember.get(), cluster));
-        }
-        return dryRunResult(gates);
+        OperationResult result = super.dryRun();
+        observeContext().ifPresent(this::reportPlan);
+        return result;
     }
 
     private void reportPlan(ReplacementContext context) {
@@ -358,25 +412,18 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         plan.removed()
                 .ifPresent(deadId -> events.enterPhase(
                         Phase.REMOVE, "would remove member " + deadId.hex() + " from the cluster (irreversible)"));
-        events.enterPhase(
-                Phase.ADD,
-                plan.added()
-                        .map(memberId ->
-                                "would join as member " + memberId.hex() + ", which was added but never joined")
-                        .orElseGet(
-                                () -> "would add " + context.configuredMember().name() + " as a new "
-                                        + (context.supportsLearners()
-                                                ? "learner"
-                                                : "voter, because this etcd version does not support learners")));
         List<Member> downVoters = context.votersBlockingAdd(plan);
         if (!downVoters.isEmpty()) {
             events.reportProgress("etcd before 3.5.30 and 3.6.11 does not add a member while a voter is down,"
                     + " so the recovery would wait for "
                     + Member.labels(downVoters));
         }
-        events.enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
-        events.enterPhase(Phase.MOVE_ASIDE, "would install the new data and keep the old data");
-        events.enterPhase(Phase.START, "would start etcd with its settings unchanged");
+        reportPlan(plan.added()
+                .map(memberId -> "would join as member " + memberId.hex() + ", which was added but never joined")
+                .orElseGet(() -> "would add " + context.configuredMember().name() + " as a new "
+                        + (context.supportsLearners()
+                                ? "learner"
+                                : "voter, because this etcd version does not support learners")));
         if (context.supportsLearners()) {
             events.enterPhase(
                     Phase.PROMOTE,

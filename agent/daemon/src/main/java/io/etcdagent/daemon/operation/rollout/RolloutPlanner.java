@@ -85,20 +85,6 @@ public final class RolloutPlanner {
         this.time = time;
     }
 
-    /** Returns the gates that a rollout checks in addition to the stop gates. */
-    public static Set<GateId> gateIds() {
-        return Set.of(
-                GateId.ALL_MEMBERS_HEALTHY,
-                GateId.ALL_AGENTS_RUNNING,
-                GateId.HOOK_RUNNABLE,
-                GateId.CLUSTER_KEY,
-                GateId.UPGRADE_PATH,
-                GateId.ALL_HOSTS_CHECKED,
-                GateId.SETTINGS_SUPPORTED,
-                GateId.NO_V2_DATA,
-                GateId.STORED_MEMBERS);
-    }
-
     /**
      * Starts the rollout if no other one is active and all gates pass. A retried request returns the rollout that the
      * first attempt started.

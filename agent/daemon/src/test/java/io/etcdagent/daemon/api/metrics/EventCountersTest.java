@@ -34,7 +34,7 @@ class EventCountersTest {
                 OperationKind.values().length * (OperationState.values().length - 1),
                 page.findAll(OPERATIONS).size());
         page.findAll(OPERATIONS).forEach(sample -> assertEquals(0, sample.value()));
-        for (String gate : List.of("caught-up", "loss-accepted", "lock-free", "all-agents-running")) {
+        for (String gate : List.of("caught-up", "loss-accepted", "lock-available", "all-agents-running")) {
             assertEquals(0, page.value(REFUSALS, "gate", gate));
         }
     }

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.decision.gates.RebuildGates;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.StopGates;
+import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberList;
@@ -323,9 +324,7 @@ final class RepairPlannerTest {
                         RemovalGates.LEAVE,
                         new RemovalGates.RemovalContext(target, "m1", host.lock(), host.record(), COMMANDS.unit()),
                         Set.of());
-            case "alarms" ->
-                ClearAlarmGates.check(
-                        new ClearAlarmGates.NospaceContext(target, Optional.of(List.of()), host.record()));
+            case "alarms" -> ClearAlarmGates.check(target, new LockState.Free(), host.record());
             case "join" -> joinGates(world, host, target);
             case "rebuild" -> rebuildGates(world, host);
             case "accept-rollback" ->

@@ -2,13 +2,12 @@ package io.etcdagent.daemon.decision.gates;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.decision.gates.ClearAlarmGates.NospaceContext;
+import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.List;
-import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
 final class ClearAlarmGatesTest {
@@ -32,8 +31,8 @@ final class ClearAlarmGatesTest {
     }
 
     private static List<String> failedGates(ClusterFixture fixture) {
-        NospaceContext context = new NospaceContext(fixture.cluster(), Optional.of(List.of()), new RecordState.None());
-        return Gate.failed(ClearAlarmGates.check(context)).stream()
+        return Gate.failed(ClearAlarmGates.check(fixture.cluster(), new LockState.Free(), new RecordState.None()))
+                .stream()
                 .map(GateView::name)
                 .toList();
     }

@@ -94,7 +94,7 @@ class RebuildGatesTest {
     }
 
     private GateView assertHardFailure(GateId gate) {
-        List<GateView> failedGates = failedGates(Gate.overridable(RebuildGates.GATES));
+        List<GateView> failedGates = failedGates(Set.of(GateId.values()));
         assertEquals(gate.wireName(), Gate.joinNames(failedGates));
         return failedGates.get(0);
     }

@@ -24,6 +24,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -239,7 +240,12 @@ class RecoverGatesTest extends AbstractGatesTest {
                 .record(new RecordState.Unknown("timed out"))
                 .joinSupport(CONTAINER)
                 .data(MOUNT_POINT);
-        assertEquals(soft, Gate.overridable(RecoverGates.GATES));
+        assertEquals(
+                soft,
+                RecoverGates.GATES.stream()
+                        .filter(gate -> !gate.hard())
+                        .map(Gate::id)
+                        .collect(Collectors.toSet()));
         assertOverridden(soft, allFailing, Set.of(GateId.MEMBER_IDENTIFIED));
     }
 

@@ -9,7 +9,6 @@ import static org.junit.jupiter.params.provider.Arguments.arguments;
 import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
-import io.etcdagent.daemon.decision.gates.StopGates.StopContext;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -70,7 +69,7 @@ final class RemovalGatesTest {
                         "may hold the only copy",
                         ClusterFixture.of(3).unreachable(3).rolledBack(2),
                         "m3",
-                        "remaining-quorum"),
+                        "quorum-after-stop"),
                 arguments(
                         "another member's record",
                         ClusterFixture.of(3).unreachable(3).record(new RecordState.OwnedByOther("m2", "host2")),
@@ -98,18 +97,20 @@ final class RemovalGatesTest {
                 arguments("three voters", ClusterFixture.of(3), ""),
                 arguments("two voters", ClusterFixture.of(2), ""),
                 arguments("local member is down", ClusterFixture.withFailedLocalMember(3), ""),
-                arguments("last member", ClusterFixture.of(1), "remaining-quorum"),
-                arguments("last voter", ClusterFixture.of(1).learner(2), "remaining-quorum"),
+                arguments("last member", ClusterFixture.of(1), "quorum-after-stop"),
+                arguments("last voter", ClusterFixture.of(1).learner(2), "quorum-after-stop"),
                 arguments(
                         "one of two remaining voters is dead",
                         ClusterFixture.of(3).unreachable(3),
-                        "remaining-quorum"),
+                        "quorum-after-stop"),
                 arguments(
                         "one of four remaining voters is dead",
                         ClusterFixture.of(5).unreachable(5),
                         "others-healthy"),
                 arguments(
-                        "an unstarted voter would count", ClusterFixture.of(2).unstarted(3, false), "remaining-quorum"),
+                        "an unstarted voter would count",
+                        ClusterFixture.of(2).unstarted(3, false),
+                        "quorum-after-stop"),
                 arguments("lagging voter", ClusterFixture.of(3).applied(2, 1), "caught-up"),
                 arguments("alarm", ClusterFixture.of(3).alarm(2, "CORRUPT"), "no-alarm"));
     }
@@ -149,7 +150,7 @@ final class RemovalGatesTest {
 
     private static String rootCauses(
             List<Gate<RemovalContext>> gates, ClusterFixture cluster, String member, Set<GateId> overrides) {
-        StopContext inputs = cluster.stopContext();
+        GateInput inputs = cluster.stopContext();
         RemovalContext context =
                 new RemovalContext(cluster.cluster(), member, inputs.lock(), inputs.record(), "etcd.service");
         return Gate.joinNames(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));

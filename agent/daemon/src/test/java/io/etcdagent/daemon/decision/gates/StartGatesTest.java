@@ -13,6 +13,7 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -204,7 +205,7 @@ class StartGatesTest extends AbstractGatesTest {
                 .servedBy(id(9), OTHER_CLUSTER)
                 .alarm(1, "CORRUPT")
                 .settle(Duration.ofSeconds(2));
-        assertEquals(soft, StartGates.overridable());
+        assertEquals(soft, GateId.findAll(GateId.overridableNames(OperationKind.START)));
         assertOverridden(soft, allFailing, Set.of());
     }
 

@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -278,7 +279,12 @@ class StopGatesTest extends AbstractGatesTest {
                 .expectedMember(Optional.of(id(2)))
                 .lock(new LockState.Unknown("timed out"))
                 .record(new RecordState.Unknown("timed out"));
-        assertEquals(soft, Gate.overridable(StopGates.GATES));
+        assertEquals(
+                soft,
+                StopGates.GATES.stream()
+                        .filter(gate -> !gate.hard())
+                        .map(Gate::id)
+                        .collect(Collectors.toSet()));
         assertOverridden(soft, allFailing, Set.of());
     }
 

@@ -9,11 +9,8 @@ import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.KvHash;
-import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.EngineFixture;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
@@ -24,7 +21,6 @@ import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.TestEngine;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
@@ -32,7 +28,6 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.lang.reflect.Proxy;
 import java.net.URI;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -72,7 +67,7 @@ final class MemberReplacementTest {
 
     @Test
     void compare_slowHashing_succeedsWithoutUsingLeader() throws Exception {
-        OperationResult result = replacement().resume();
+        OperationResult result = replacement().replace();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertTrue(result.message().contains("matches that of m3"), result.message());
@@ -83,7 +78,7 @@ final class MemberReplacementTest {
     void compare_hashTimesOut_succeedsWithoutRetry() throws Exception {
         hashDuration = Duration.ofHours(1);
 
-        OperationResult result = replacement().resume();
+        OperationResult result = replacement().replace();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertFalse(result.unfinished());
@@ -97,7 +92,7 @@ final class MemberReplacementTest {
         crashWhileHashing = true;
         hashDuration = Duration.ofHours(1);
 
-        OperationResult result = replacement().resume();
+        OperationResult result = replacement().replace();
 
         assertTrue(result.unfinished(), result.message());
         assertTrue(result.gates().stream().anyMatch(gate -> gate.is(GateId.UNIT_ACTIVE)), result::toString);
@@ -108,7 +103,7 @@ final class MemberReplacementTest {
     void compare_mismatch_waitsForAcknowledgementAndFails() throws Exception {
         m3Hash = 7;
 
-        OperationResult result = replacement().resume();
+        OperationResult result = replacement().replace();
 
         assertEquals(OperationState.FAILED, result.state(), result.message());
         assertFalse(result.unfinished());
@@ -120,18 +115,7 @@ final class MemberReplacementTest {
     private MemberReplacement replacement() {
         OperationCheckpoint checkpoint = EngineFixture.checkpoint(OperationKind.RECOVER, Phase.COMPARE, null, null)
                 .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
-        TestEngine engine = engine();
-        MemberReplacement replacement = new MemberReplacement(
-                engine.newRun(checkpoint),
-                engine.localEtcd(),
-                engine.observer(),
-                engine.connections(),
-                engine.lifecycle(),
-                new EtcdFailover(
-                        () -> List.of(engine.localEtcd().connection()), Duration.ofSeconds(1), System::nanoTime),
-                new MemberData(Optional.empty(), Path.of("/nowhere")),
-                FakeStagingEtcd.UNAVAILABLE,
-                new ComparisonOnlyExtension());
+        MemberReplacement replacement = (MemberReplacement) engine().newOperation(checkpoint);
         onSleep = replacement::acknowledge;
         return replacement;
     }
@@ -164,30 +148,6 @@ final class MemberReplacementTest {
         }
         now.addAndGet(hashDuration.toNanos());
         return new KvHash(endpoint.equals(Observations.endpoint(3)) ? m3Hash : 1, 50, revision);
-    }
-
-    /** Fails the test if a step before the comparison is reached. */
-    private static final class ComparisonOnlyExtension implements MemberReplacement.Extension {
-
-        @Override
-        public OperationResult onAddRefused(List<Member> downVoters) {
-            throw new AssertionError("The member was added again");
-        }
-
-        @Override
-        public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner) {
-            throw new AssertionError(cause);
-        }
-
-        @Override
-        public String describeOutcome() {
-            return "m1 was replaced";
-        }
-
-        @Override
-        public OperationResult beforeCleanup(OperationResult result, boolean dataMatches) {
-            return result;
-        }
     }
 
     /**

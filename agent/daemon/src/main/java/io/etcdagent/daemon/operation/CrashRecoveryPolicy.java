@@ -1,0 +1,90 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/** The decisions of {@link CrashRecovery}. Performs no I/O. */
+final class CrashRecoveryPolicy {
+
+    /** What a pass does once etcd has been started, if it had to be. */
+    enum Action {
+        NONE,
+        /** Never start etcd. Finish once systemd has no job for the unit, and the member is healthy or down. */
+        AWAIT_GUARDED_JOB,
+        /** Wait until the unit shows whether an interrupted stop has taken effect. */
+        AWAIT_STOP,
+        /** An explicit stop never took effect: cancel its job, and go on as for {@link #VERIFY}. */
+        REVERT_STOP,
+        /** Leave the member down until an operator starts it. A reboot's record is kept until the host has rebooted. */
+        KEEP_STOPPED,
+        /** Finish once the member passes the start gates. */
+        VERIFY,
+        /** Remove the record and complete the checkpoint now, because the member was never affected. */
+        FINISH
+    }
+
+    private CrashRecoveryPolicy() {}
+
+    /**
+     * Selects the action. The observed state takes precedence over the checkpoint.
+     *
+     * @param latest the checkpoint, whether or not its operation is finished
+     * @param record the disruption record, if it belongs to the local member
+     * @param unit the state of the unit, or empty if it is unreadable
+     */
+    static Action decide(@Nullable OperationCheckpoint latest, @Nullable Disruption record, Optional<UnitState> unit) {
+        OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;
+        boolean mayHaveStopped = running != null && running.mayHaveStoppedEtcd();
+        if (isGuardedStop(running, record)) {
+            return Action.AWAIT_GUARDED_JOB;
+        }
+        // The record shows the start phase even if the checkpoint could not be written.
+        boolean startRecorded = record != null && PhaseRules.hasReachedStart(record.kind(), record.phase());
+        if (running != null && running.needsExplicitStart() && !startRecorded) {
+            return running.phase() == Phase.STOP ? decideInterruptedStop(running, unit) : Action.KEEP_STOPPED;
+        }
+        if (record == null) {
+            if (running == null) {
+                return Action.NONE;
+            }
+            return mayHaveStopped ? Action.VERIFY : Action.FINISH;
+        }
+        // If the operation has finished but its record remains, the undo failed to remove the record.
+        boolean undone =
+                running == null && latest != null && latest.operationId().equals(record.operation());
+        if (record.isKeepingMemberDown() && running == null && !undone) {
+            // If the final gate check refuses a stop and there is no quorum, the record cannot be removed. A later
+            // operation may then overwrite the checkpoint of that stop.
+            boolean neverStopped = record.phase() == Phase.STOP
+                    && unit.filter(UnitState::isActive).isPresent();
+            return neverStopped ? Action.VERIFY : Action.KEEP_STOPPED;
+        }
+        // Do not wait for an unaffected member. It may have been unhealthy before, and the record would block its
+        // restart.
+        boolean affected = mayHaveStopped || (!undone && PhaseRules.mayHaveAffectedEtcd(record.kind(), record.phase()));
+        return affected ? Action.VERIFY : Action.FINISH;
+    }
+
+    /**
+     * Returns whether the checkpoint or the record shows a guarded stop. Either is sufficient, because the checkpoint
+     * can be lost and the record can be removed by force.
+     */
+    private static boolean isGuardedStop(@Nullable OperationCheckpoint running, @Nullable Disruption disruption) {
+        if (running != null && running.mayHaveStoppedEtcd()) {
+            return running.kind() == OperationKind.GUARD;
+        }
+        return disruption != null && disruption.kind() == OperationKind.GUARD && disruption.isKeepingMemberDown();
+    }
+
+    private static Action decideInterruptedStop(OperationCheckpoint stop, Optional<UnitState> unit) {
+        if (unit.isEmpty() || unit.get().activeState() == UnitState.ActiveState.DEACTIVATING) {
+            return Action.AWAIT_STOP;
+        }
+        return !unit.get().isDown() && stop.isPreviousInvocation(unit.get()) ? Action.REVERT_STOP : Action.KEEP_STOPPED;
+    }
+}

@@ -1,0 +1,21 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+
+/**
+ * What all operations work with.
+ *
+ * @param etcd the client for the agent's current cluster, which tries the other members first
+ */
+public record OperationServices(
+        LocalEtcd localEtcd,
+        ClusterObserver observer,
+        EtcdConnections connections,
+        EtcdFailover etcd,
+        Keys keys,
+        Coordination coordination,
+        MemberLifecycle lifecycle,
+        GateCheck gates,
+        HookRunner hookRunner) {}

@@ -1,0 +1,15 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/**
+ * Defines one kind of operation for the engine. {@link OperationKind} says what it does to etcd and the member list, and
+ * {@link GateId} which of its gates can be overridden.
+ *
+ * @param node returns the node that a new operation would run on, or empty if it has not been identified yet
+ * @param factory creates the operation without starting it; a {@link ResumableOperation} if it changes the member list
+ */
+public record OperationSpec(Supplier<Optional<LocalNode>> node, Function<OperationRun, Operation> factory) {}

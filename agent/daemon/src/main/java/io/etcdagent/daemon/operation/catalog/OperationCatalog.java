@@ -1,0 +1,90 @@
+package io.etcdagent.daemon.operation.catalog;
+
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.operation.GuardOperation;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.OperationSpec;
+import io.etcdagent.daemon.operation.RestartOperation;
+import io.etcdagent.daemon.operation.StartOperation;
+import io.etcdagent.daemon.operation.StopOperation;
+import io.etcdagent.daemon.operation.maintenance.ClearAlarmOperation;
+import io.etcdagent.daemon.operation.maintenance.DefragmentOperation;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.membership.LeaveOperation;
+import io.etcdagent.daemon.operation.membership.RemoveOperation;
+import io.etcdagent.daemon.operation.membership.UpdatePeerUrlOperation;
+import io.etcdagent.daemon.operation.replace.JoinOperation;
+import io.etcdagent.daemon.operation.replace.RebuildOperation;
+import io.etcdagent.daemon.operation.replace.RecoverOperation;
+import io.etcdagent.daemon.operation.replace.ReplacementServices;
+import io.etcdagent.protocol.OperationKind;
+import java.util.Optional;
+import java.util.function.Function;
+
+/** The specification of each kind of operation. */
+public record OperationCatalog(OperationServices services, ReplacementServices replacement, StorageLimits storage) {
+
+    /** The placeholder cluster ID for a node whose agent has never connected to a cluster. */
+    private static final ClusterId NO_CLUSTER = new ClusterId(0);
+
+    public OperationSpec specOf(OperationKind kind) {
+        return switch (kind) {
+            case RESTART -> onMember(run -> new RestartOperation(run, services));
+            case STOP -> onMember(run -> new StopOperation(run, services));
+            case START -> onMember(run -> new StartOperation(run, services));
+            case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
+            case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));
+            case CLEAR_ALARM -> onMember(run -> new ClearAlarmOperation(run, services, storage));
+            case REMOVE -> onMember(run -> new RemoveOperation(run, services));
+            case UPDATE_PEER_URL -> onMember(run -> new UpdatePeerUrlOperation(run, services));
+            case LEAVE ->
+                new OperationSpec(
+                        this::lastKnownNode,
+                        run -> new LeaveOperation(run, services, replacement.memberData()::directory));
+            case RECOVER ->
+                new OperationSpec(
+                        services.localEtcd()::configuredNode, run -> new RecoverOperation(run, services, replacement));
+            case JOIN -> new OperationSpec(this::joiningNode, run -> new JoinOperation(run, services, replacement));
+            case REBUILD ->
+                new OperationSpec(this::rebuildingNode, run -> new RebuildOperation(run, services, replacement));
+        };
+    }
+
+    /** Specifies an operation that needs a member which has responded at least once. */
+    private OperationSpec onMember(Function<OperationRun, Operation> factory) {
+        return new OperationSpec(services.localEtcd()::node, factory);
+    }
+
+    /** Returns the node of the last known local member, even if that member has been removed. */
+    private Optional<LocalNode> lastKnownNode() {
+        LocalEtcd local = services.localEtcd();
+        ClusterView cluster = local.latestView();
+        return cluster.members().flatMap(list -> cluster.localId().map(id -> local.nodeOf(list.clusterId(), id)));
+    }
+
+    /** If the host has no member, its node is derived from etcd's settings. */
+    private Optional<LocalNode> joiningNode() {
+        LocalEtcd local = services.localEtcd();
+        return local.configuredMember()
+                .map(member -> new LocalNode(
+                        local.node().map(LocalNode::cluster).orElse(NO_CLUSTER),
+                        member.lastKnownId().orElseGet(member::fallbackId),
+                        member.name(),
+                        local.host()));
+    }
+
+    /** A host that has lost all of its cluster state gets placeholder IDs. */
+    private Optional<LocalNode> rebuildingNode() {
+        LocalEtcd local = services.localEtcd();
+        return local.configuredNode()
+                .or(() -> local.configuredMember()
+                        .map(member ->
+                                local.nodeOf(NO_CLUSTER, member.lastKnownId().orElse(MemberId.NONE))));
+    }
+}

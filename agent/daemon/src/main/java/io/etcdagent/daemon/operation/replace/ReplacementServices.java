@@ -1,0 +1,25 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.decision.assessment.DataInspector;
+import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import java.util.function.Function;
+
+/**
+ * What the operations that replace the local data need in addition to {@link OperationServices}.
+ *
+ * @param recordOf returns the disruption record of a cluster that the agent may not have switched to
+ */
+public record ReplacementServices(
+        MemberData memberData,
+        StagingEtcd stagingEtcd,
+        RestoredData restoredData,
+        DataInspector inspector,
+        PeerCheck peerCheck,
+        Preflight preflight,
+        OtherClusterDetector otherClusters,
+        RollbackDetector rollbacks,
+        Function<ClusterView, DisruptionRecord> recordOf) {}

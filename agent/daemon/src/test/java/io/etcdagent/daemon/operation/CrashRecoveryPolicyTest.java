@@ -1,0 +1,65 @@
+package io.etcdagent.daemon.operation;
+
+import static io.etcdagent.daemon.operation.EngineFixture.checkpoint;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.operation.CrashRecoveryPolicy.Action;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class CrashRecoveryPolicyTest {
+
+    private static final String STOPPED_INVOCATION = "1";
+
+    /** An empty cell stands for a missing checkpoint, a missing record or an unreadable unit. */
+    @ParameterizedTest
+    @CsvSource({
+        // kind, checkpoint's phase, checkpoint's state, record's phase, unit, action
+        "RESTART,,,,ACTIVE,NONE",
+        "RESTART,CLEANUP,SUCCEEDED,,ACTIVE,NONE",
+        "RESTART,RECORD,RUNNING,RECORD,FAILED,FINISH",
+        "RESTART,STOP,RUNNING,,INACTIVE,VERIFY",
+        "RESTART,,,STOP,INACTIVE,VERIFY",
+        "RESTART,STOP,REFUSED,STOP,FAILED,FINISH",
+        "DEFRAGMENT,DEFRAGMENT,RUNNING,DEFRAGMENT,ACTIVE,VERIFY",
+        "STOP,STOP,RUNNING,STOP,,AWAIT_STOP",
+        "STOP,STOP,RUNNING,STOP,DEACTIVATING,AWAIT_STOP",
+        "STOP,STOP,RUNNING,STOP,ACTIVE,REVERT_STOP",
+        "STOP,STOP,RUNNING,STOP,INACTIVE,KEEP_STOPPED",
+        "STOP,HOOK,RUNNING,,ACTIVE,KEEP_STOPPED",
+        "STOP,HOOK,RUNNING,START,INACTIVE,VERIFY",
+        "STOP,,,STOP,ACTIVE,VERIFY",
+        "STOP,,,STOP,,KEEP_STOPPED",
+        "STOP,,,HOOK,ACTIVE,KEEP_STOPPED",
+        "REBOOT_LOCK,HOOK,RUNNING,HOOK,ACTIVE,KEEP_STOPPED",
+        "GUARD,HOOK,RUNNING,,INACTIVE,AWAIT_GUARDED_JOB",
+        "GUARD,,,HOOK,INACTIVE,AWAIT_GUARDED_JOB"
+    })
+    void decide_storedAndObservedState_selectsAction(
+            OperationKind kind,
+            @Nullable Phase phase,
+            @Nullable OperationState state,
+            @Nullable Phase recordPhase,
+            @Nullable ActiveState unit,
+            Action expected) {
+        OperationCheckpoint latest = phase == null || state == null
+                ? null
+                : checkpoint(kind, phase, STOPPED_INVOCATION, null).withState(state);
+        Disruption record = recordPhase == null ? null : EngineFixture.disruption(kind, recordPhase);
+
+        assertEquals(
+                expected,
+                CrashRecoveryPolicy.decide(
+                        latest,
+                        record,
+                        Optional.ofNullable(unit).map(active -> FakeUnit.state(active, STOPPED_INVOCATION))));
+    }
+}
