@@ -211,7 +211,7 @@ groups:
         annotations:
           summary: "An operation on {{ $labels.instance }} is incomplete ({{ $labels.state }})"
           description: "cleanup: the disruption record or the rescue timer has not been removed yet. unhealthy: the member has not recovered yet. The agent keeps retrying and rejects other operations."
-          command: "etcd-agentctl status; etcd-agentctl diagnose"
+          command: "etcd-agentctl health; etcd-agentctl diagnose"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
       - alert: EtcdRolloutUnsupported
@@ -221,7 +221,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot read the current rollout"
           description: "The rollout was written by a different agent version and waits until the agent on this node is upgraded."
-          command: "etcd-agentctl rollout status; etcd-agentctl agents"
+          command: "etcd-agentctl rollout status; etcd-agentctl members"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
   - name: etcd-space
@@ -368,7 +368,7 @@ groups:
         annotations:
           summary: "A {{ $labels.kind }} operation failed on {{ $labels.instance }}"
           description: "The operation's result shows the next steps."
-          command: "etcd-agentctl operations; etcd-agentctl status"
+          command: "etcd-agentctl operations; etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
       - alert: EtcdRolloutPaused
@@ -402,7 +402,7 @@ groups:
         annotations:
           summary: "A {{ $labels.kind }} of etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been running for {{ $value | humanizeDuration }}"
           description: "The disruption record blocks other restarts. The member's agent may be down, or the member may not have recovered."
-          command: "etcd-agentctl lock; on its node: etcd-agentctl status; etcd-agentctl diagnose"
+          command: "etcd-agentctl lock; on its node: etcd-agentctl health; etcd-agentctl diagnose"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
       - alert: EtcdLockHeldTooLong

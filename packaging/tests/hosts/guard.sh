@@ -70,7 +70,7 @@ scenario_guard_distrusts_agent() {
 # host1 is down and holds the reboot lock throughout, so any job on host2 that is not exempt would wait.
 scenario_guard_never_traps_operator() {
     local since=$EPOCHREALTIME
-    assert for_each_host enable_guard && assert exits_with 0 ctl host1 reboot-lock acquire && assert on_host host1 systemctl stop etcd &&
+    assert for_each_host enable_guard && assert await 60 take_reboot_lock host1 && assert on_host host1 systemctl stop etcd &&
         assert guard_did_not_wait host1 'a stop' || return 1
 
     assert on_host host2 systemctl stop etcd-agent && assert restart_etcd host2 && assert guard_did_not_wait host2 'no agent' &&
@@ -105,12 +105,12 @@ scenario_guard_never_traps_operator() {
 # The simulation covers the steps within the agent's operation, which are too short for a breakpoint.
 scenario_guard_survives_kills() {
     local phase old_pid
-    assert for_each_host enable_guard && assert exits_with 0 ctl host1 reboot-lock acquire || return 1
+    assert for_each_host enable_guard && assert await 60 take_reboot_lock host1 || return 1
     old_pid=$(main_pid host2 etcd)
     assert queue_restart host2 && assert on_host host2 systemctl kill -s KILL etcd-agent-guard && wait_for_background &&
         assert [ "$exit_status" = 1 ] && assert await 30 guard_is_active host2 || return 1
     assert queue_restart host2 && assert kill_and_await_agent host2 && assert [ "$(main_pid host2 etcd)" = "$old_pid" ] &&
-        assert exits_with 0 ctl host1 reboot-lock release && wait_for_background && assert [ "$exit_status" = 0 ] &&
+        assert exits_with 0 ctl host1 start && wait_for_background && assert [ "$exit_status" = 0 ] &&
         assert await_idle_cluster && assert verify_report host2 && assert install_breakpoints host1 || return 1
     for phase in stop start started; do
         assert set_breakpoint host1 "$phase" && assert on_host host1 systemctl restart --no-block etcd && assert await 60 is_at_breakpoint host1 &&
@@ -154,10 +154,10 @@ scenario_guard_ignores_agent_package_changes() {
 scenario_guard_cancels_waiting_job_on_agent_removal() {
     local old_pid
     old_pid=$(main_pid host2 etcd)
-    assert for_each_host enable_guard && assert exits_with 0 ctl host1 reboot-lock acquire && assert queue_restart host2 &&
+    assert for_each_host enable_guard && assert await 60 take_reboot_lock host1 && assert queue_restart host2 &&
         assert install_agent host2 && assert remove_agent host2 && wait_for_background && assert [ "$exit_status" = 1 ] &&
         assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert exits_with 1 has_no_record || return 1
-    assert exits_with 0 ctl host1 reboot-lock release && assert install_agent host2
+    assert exits_with 0 ctl host1 start && assert install_agent host2
 }
 
 # This scenario must run last, because the agent cannot be installed again after expose_boot_id.
@@ -267,6 +267,11 @@ record_delay() {
 
 # queue_restart HOST: restarts etcd in the background, and returns when the guard reports that the job is waiting.
 queue_restart() { await 30 guard_is_active "$1" && run_in_background restart_etcd "$1" && await 60 guard_is_waiting "$1"; }
+
+# take_reboot_lock HOST: asks the agent as the guard does before a reboot, but does not reboot.
+take_reboot_lock() {
+    ctl "$1" reboot-lock guard --timeout 90s --job reboot >/dev/null && api "$1" /v1/lock | grep '"kind":"reboot-lock"' >/dev/null
+}
 
 guard_is_waiting() {
     on_host "$1" journalctl "_SYSTEMD_INVOCATION_ID=$(on_host "$1" systemctl show -P InvocationID etcd-agent-guard)" | grep 'is waiting' >/dev/null

@@ -139,19 +139,6 @@ paths:
                     etcd_agent_member_raft_lag_entries{member="etcd-1",member_id="7c37f7dc10558fae"} 0
         default: { $ref: "#/components/responses/Problem" }
 
-  /v1/node:
-    get:
-      operationId: node
-      x-role: observe
-      summary: Get an overview of this node, the cluster and running operations
-      responses:
-        "200":
-          description: The overview.
-          content:
-            application/json:
-              schema: { $ref: "#/components/schemas/NodeView" }
-        default: { $ref: "#/components/responses/Problem" }
-
   /v1/members:
     get:
       operationId: members
@@ -296,19 +283,6 @@ paths:
               schema: { $ref: "#/components/schemas/AcceptedRollback" }
         default: { $ref: "#/components/responses/Problem" }
 
-  /v1/agents:
-    get:
-      operationId: agents
-      x-role: observe
-      summary: List the live agents
-      responses:
-        "200":
-          description: The agents registered in etcd.
-          content:
-            application/json:
-              schema: { $ref: "#/components/schemas/AgentsView" }
-        default: { $ref: "#/components/responses/Problem" }
-
   /v1/operations:
     get:
       operationId: operations
@@ -342,7 +316,6 @@ paths:
               overrideSoftGate: { value: { kind: restart, reason: urgent certificate rotation, overrides: [settled] } }
               stop: { value: { kind: stop, reason: disk replacement } }
               start: { value: { kind: start } }
-              rebootLock: { value: { kind: reboot-lock, reason: unattended upgrades } }
               defragment: { value: { kind: defragment } }
               recover: { value: { kind: recover, reason: disk restored from an image } }
               rebuild: { value: { kind: rebuild, acceptLoss: [etcd-1, etcd-2, etcd-3], backup: etcd-20261123T030000Z-r41.db } }
@@ -444,7 +417,7 @@ paths:
               restartSome: { value: { reason: new certificates, members: [etcd-1, 9bf1b35fc7761a23], settleSeconds: 5 } }
               rebootAtNight: { value: { hook: reboot-if-required, window: "Sat 02:00-05:00", reason: security updates } }
               upgrade: { value: { kind: upgrade, targetVersion: 3.6.17, hook: install-etcd-archive } }
-              defragmentAll: { value: { kind: defragment, failureBudget: 1 } }
+              defragmentAll: { value: { kind: defragment } }
               dryRun: { value: { dryRun: true } }
       responses:
         "202":
@@ -1015,7 +988,8 @@ components:
         - restart: stop etcd, start it and wait until it has caught up.
         - stop: stop etcd and keep it down until the next start.
         - start: start etcd after a stop and wait until it has caught up.
-        - reboot-lock: allow another program to reboot the host. No other member is stopped until the host has rebooted
+        - reboot-lock: allow a reboot by another program. Only /v1/guard starts it; a request for it is invalid.
+          No other member is stopped until the host has rebooted
           and its member has caught up, or until the next start.
         - guard: allow a pending systemd job to restart etcd; see /v1/guard. No other member is stopped until
           the job has ended and etcd has either caught up or exited.
@@ -1047,7 +1021,7 @@ components:
         - running: the agents are executing the rollout.
         - paused: paused on request, by a member failure or by a missing agent. No further member is stopped.
         - succeeded: every member was completed and verified, or skipped.
-        - failed: finished with member failures within the failure budget.
+        - failed: cannot be completed, as when an upgrade does not raise the cluster version.
         - aborted: aborted on request.
       type: string
       x-extensible-enum: [planned, running, paused, succeeded, failed, aborted]
@@ -1077,12 +1051,14 @@ components:
           type: array
           items: { $ref: "#/components/schemas/MemberHealth" }
         node: { $ref: "#/components/schemas/NodeHealth" }
+        operation: { $ref: "#/components/schemas/OperationView", description: The operation running on this node. }
         disruption:
           $ref: "#/components/schemas/DisruptionView"
           description: The disruption record, as last read from etcd.
         rollout:
           $ref: "#/components/schemas/RolloutView"
           description: The running or paused rollout, as last read from etcd.
+        coordinationWarning: { type: string, description: "Pending work from a previous operation on this node, or an error reading the rollout." }
         checks:
           type: array
           description: |
@@ -1221,21 +1197,10 @@ components:
           items: { $ref: "#/components/schemas/MemberHealth" }
         stale: { type: boolean, description: Whether the list is a cached copy because no member returned an up-to-date list. }
         ageMillis: { type: integer, format: int64 }
-
-    NodeView:
-      type: object
-      required: [node, cluster, next]
-      properties:
-        node: { $ref: "#/components/schemas/NodeHealth" }
-        cluster: { $ref: "#/components/schemas/ClusterHealth" }
-        operation: { $ref: "#/components/schemas/OperationView", description: The operation running on this node. }
-        disruption: { $ref: "#/components/schemas/DisruptionView", description: "The disruption record, as last read from etcd." }
-        rollout: { $ref: "#/components/schemas/RolloutView", description: The running or paused rollout. }
-        coordinationWarning: { type: string, description: "Pending work from a previous operation on this node, or an error reading the rollout." }
-        next:
+        agents:
           type: array
-          description: The same steps as in the health report.
-          items: { $ref: "#/components/schemas/NextStep" }
+          description: The running agents. Absent if they cannot be read, as without a quorum.
+          items: { $ref: "#/components/schemas/AgentView" }
 
     GatesReport:
       type: object
@@ -1433,14 +1398,6 @@ components:
         requestedBy: { type: string }
         since: { type: string, format: date-time }
         token: { type: integer, format: int64, description: "The fencing token: the create revision of the record." }
-
-    AgentsView:
-      type: object
-      required: [agents]
-      properties:
-        agents:
-          type: array
-          items: { $ref: "#/components/schemas/AgentView" }
 
     AgentView:
       description: A live agent, as registered in etcd.
@@ -1703,8 +1660,7 @@ components:
           pattern: "^[1-9]([.][0-9]+){2}$"
           description: |
             Required for an upgrade. The etcd release to run, such as 3.6.17, which is passed as the hook's argument.
-            An upgrade always includes all voters and has no failure budget.
-        failureBudget: { type: integer, format: int32, minimum: 0, maximum: 100, default: 0, description: The number of members that may fail without pausing the rollout. }
+            An upgrade always includes all voters.
         dryRun: { type: boolean, default: false, description: Only plan the rollout and check the gates. }
         window:
           type: string
@@ -1756,7 +1712,7 @@ components:
         hook: { type: string, description: The hook that runs on each node while its etcd is down. }
         ifRequired: { type: boolean, description: Whether members without a pending restart are skipped. }
         settleMillis: { type: integer, format: int64, description: How long the start gates must pass continuously on each member. }
-        failureBudget: { type: integer, format: int32, description: The number of members that may fail without pausing the rollout. }
+        failureBudget: { type: integer, format: int32, description: Ignored. It is 0 unless version 0.1.0 started the rollout. }
         upgrade: { $ref: "#/components/schemas/UpgradeView", description: Set for an upgrade. }
         window: { type: string, description: The maintenance window. }
         overrides: { type: array, items: { type: string }, description: The soft gates that are overridden on every member. }

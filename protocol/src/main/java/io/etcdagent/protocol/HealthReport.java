@@ -9,8 +9,10 @@ import org.jspecify.annotations.Nullable;
  * The response to {@code GET /v1/health}.
  *
  * @param verdict the worse of the cluster verdict and the node verdict
+ * @param operation the operation running on this node, if any
  * @param disruption the disruption record as last read from etcd, if any
  * @param rollout the running or paused rollout as last read from etcd, if any
+ * @param coordinationWarning pending work from a previous operation on this node, or an error reading the rollout
  * @param checks the detailed checks, excluding disabled ones
  * @param next the steps that resolve the reported problems, most useful first
  */
@@ -20,8 +22,10 @@ public record HealthReport(
         ClusterHealth cluster,
         List<MemberHealth> members,
         NodeHealth node,
+        @Nullable OperationView operation,
         @Nullable DisruptionView disruption,
         @Nullable RolloutView rollout,
+        @Nullable String coordinationWarning,
         List<CheckView> checks,
         List<NextStep> next) {
 
@@ -34,7 +38,17 @@ public record HealthReport(
             @Nullable RolloutView rollout,
             List<CheckView> checks,
             List<NextStep> next) {
-        this(cluster.verdict().worst(node.verdict()), cluster, members, node, disruption, rollout, checks, next);
+        this(
+                cluster.verdict().worst(node.verdict()),
+                cluster,
+                members,
+                node,
+                null,
+                disruption,
+                rollout,
+                null,
+                checks,
+                next);
     }
 
     /**

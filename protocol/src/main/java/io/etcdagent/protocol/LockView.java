@@ -70,8 +70,7 @@ public record LockView(
             return switch (kind) {
                 case STOP, GUARD -> List.of(new NextStep("To end the maintenance", "etcd-agentctl start").on(host));
                 case REBOOT_LOCK ->
-                    List.of(new NextStep("To release the lock without a reboot", "etcd-agentctl reboot-lock release")
-                            .on(host));
+                    List.of(new NextStep("To release the lock without a reboot", "etcd-agentctl start").on(host));
                 default -> List.of();
             };
         }
@@ -80,7 +79,7 @@ public record LockView(
             List<NextStep> steps = new ArrayList<>(releaseSteps());
             if (steps.isEmpty()) {
                 steps.add(new NextStep(
-                                "The record is removed once the member is healthy. To check", "etcd-agentctl status")
+                                "The record is removed once the member is healthy. To check", "etcd-agentctl health")
                         .on(host));
             }
             steps.add(UnlockRequest.step(operation, host));

@@ -11,8 +11,9 @@ public enum OperationKind implements WireEnum {
     /** Starts etcd after a stop and waits until it has caught up. */
     START,
 
-    /** Allows another tool to reboot the host, retaining the disruption record until the reboot or the next start. */
+    /** Like {@link #GUARD}, for a reboot. Retains the record until the reboot or the next start. Cannot be requested. */
     REBOOT_LOCK,
+
     /** Allows a systemd job to restart etcd, retaining the disruption record until the member is healthy or dead. */
     GUARD,
 

@@ -11,7 +11,6 @@ import org.jspecify.annotations.Nullable;
  * @param kind the operation to run on each member. Defaults to a restart
  * @param members the member names or hexadecimal IDs. Defaults to all voters
  * @param targetVersion the etcd release that an upgrade installs, such as {@code 3.6.17}
- * @param failureBudget the number of members that may fail without pausing the rollout
  * @param dryRun whether to plan the rollout and check the gates without starting it
  * @param window the maintenance window, such as {@code Sat 02:00-05:00}. No member is stopped outside the window
  * @param overrides the soft gates to override on every member. Only {@code preflight} is allowed
@@ -25,7 +24,6 @@ public record RolloutRequest(
         @Nullable Double settleSeconds,
         @Nullable List<String> members,
         @Nullable String targetVersion,
-        int failureBudget,
         boolean dryRun,
         @Nullable String window,
         @Nullable List<String> overrides) {
@@ -64,10 +62,6 @@ public record RolloutRequest(
         return copy(builder -> builder.targetVersion = value);
     }
 
-    public RolloutRequest withFailureBudget(int value) {
-        return copy(builder -> builder.failureBudget = value);
-    }
-
     public RolloutRequest withDryRun(boolean value) {
         return copy(builder -> builder.dryRun = value);
     }
@@ -95,7 +89,6 @@ public record RolloutRequest(
         private @Nullable Double settleSeconds;
         private @Nullable List<String> members;
         private @Nullable String targetVersion;
-        private int failureBudget;
         private boolean dryRun;
         private @Nullable String window;
         private @Nullable List<String> overrides;
@@ -112,7 +105,6 @@ public record RolloutRequest(
             builder.settleSeconds = request.settleSeconds;
             builder.members = request.members;
             builder.targetVersion = request.targetVersion;
-            builder.failureBudget = request.failureBudget;
             builder.dryRun = request.dryRun;
             builder.window = request.window;
             builder.overrides = request.overrides;
@@ -121,17 +113,7 @@ public record RolloutRequest(
 
         RolloutRequest build() {
             return new RolloutRequest(
-                    kind,
-                    reason,
-                    hook,
-                    ifRequired,
-                    settleSeconds,
-                    members,
-                    targetVersion,
-                    failureBudget,
-                    dryRun,
-                    window,
-                    overrides);
+                    kind, reason, hook, ifRequired, settleSeconds, members, targetVersion, dryRun, window, overrides);
         }
     }
 }

@@ -14,7 +14,7 @@ public enum RolloutState implements WireEnum {
     /** The operation succeeded or was skipped on every member. */
     SUCCEEDED,
 
-    /** The rollout finished, but some members failed without exceeding the failure budget. */
+    /** The rollout cannot be completed, as when an upgrade does not raise the cluster version. */
     FAILED,
 
     /** Aborted on request. */

@@ -10,6 +10,7 @@ import org.jspecify.annotations.Nullable;
  * The state of a rollout. {@code GET /v1/rollouts/current/events} sends the new state after each change. See {@link
  * RolloutRequest} for the options.
  *
+ * @param failureBudget ignored, and 0 in a new rollout. Kept because 0.1.0 stores it and includes it in the signature
  * @param upgrade the details of an upgrade, or null for any other kind
  * @param pause the details of the pause, or null unless the rollout is paused
  * @param notes notes on the upgrade, the maintenance window and membership changes since the start

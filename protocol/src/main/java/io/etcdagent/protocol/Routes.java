@@ -7,7 +7,6 @@ import java.nio.charset.StandardCharsets;
 public final class Routes {
 
     public static final String HEALTH = "/v1/health";
-    public static final String NODE = "/v1/node";
     public static final String MEMBERS = "/v1/members";
     public static final String GATES = "/v1/gates";
     public static final String DIAGNOSIS = "/v1/diagnosis";
@@ -16,7 +15,6 @@ public final class Routes {
     public static final String UNLOCK = LOCK + "/unlock";
     public static final String GUARD = "/v1/guard";
     public static final String ACCEPT_ROLLBACK = "/v1/rollback/accept";
-    public static final String AGENTS = "/v1/agents";
     public static final String OPERATIONS = "/v1/operations";
     public static final String ROLLOUTS = "/v1/rollouts";
     public static final String ROLLOUT = ROLLOUTS + "/current";

@@ -221,7 +221,7 @@ class GuardScriptTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"5min", "090", "''"})
+    @CsvSource({"5min", "090", "m", "500ms", "''"})
     void wait_invalidTimeout_usesDefault(String timeout) throws IOException {
         environment.put("GUARD_TIMEOUT", timeout);
 

@@ -33,6 +33,9 @@ final class AcceptRollbackCommand implements Subcommand {
     @Mixin
     private final RequestOptions.LossOption loss = new RequestOptions.LossOption();
 
+    @Mixin
+    final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
         try {

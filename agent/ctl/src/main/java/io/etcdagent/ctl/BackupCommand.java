@@ -22,6 +22,7 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 
 @Command(
         name = "backup",
@@ -102,6 +103,9 @@ class BackupCommand implements Subcommand {
             },
             footer = "  etcd-agentctl backup now")
     static final class NowCommand implements Subcommand {
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {

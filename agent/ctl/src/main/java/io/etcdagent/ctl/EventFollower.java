@@ -135,6 +135,6 @@ final class EventFollower<T extends Record> {
 
     private static CommandException outcomeUnknown(Notice notice) {
         return new CommandException(
-                ExitCode.UNREACHABLE, notice.withNext("To check whether it is still running", "etcd-agentctl status"));
+                ExitCode.UNREACHABLE, notice.withNext("To check whether it is still running", "etcd-agentctl health"));
     }
 }

@@ -23,10 +23,8 @@ final class FollowUpCommand {
             if (value == null) {
                 return option;
             }
-            // Attach a value that starts with - or @, because picocli would otherwise parse it as an option or an
-            // argument file.
-            boolean attached = value.startsWith("-") || value.startsWith("@");
-            return option + (attached ? "=" : " ") + ShellWords.quote(value);
+            // Attach a value that starts with -, because picocli would otherwise parse it as an option.
+            return option + (value.startsWith("-") ? "=" : " ") + ShellWords.quote(value);
         }
     }
 

@@ -4,6 +4,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.client.AgentException;
+import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -18,11 +19,23 @@ import picocli.CommandLine.Option;
         footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl reboot-lock guard --job restart"})
 final class GuardCommand implements Subcommand {
 
+    /** A guard that was started before a package upgrade runs the new binary, so the command line must not change. */
+    @Command(
+            name = "reboot-lock",
+            hidden = true,
+            description = "Used by etcd-agent-guard.service",
+            footer = "  systemctl enable --now etcd-agent-guard")
+    private static final class Parent {}
+
     @Option(names = "--job", required = true, paramLabel = "TYPE", description = "restart or reboot")
     private GuardRequest.Job job = GuardRequest.Job.RESTART;
 
     @Option(names = "--no-wait", description = "Decide without waiting for another member")
     private boolean lastAttempt;
+
+    static CommandLine commandLine() {
+        return new CommandLine(new Parent()).addSubcommand(new GuardCommand());
+    }
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {

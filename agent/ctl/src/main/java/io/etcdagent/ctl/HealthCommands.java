@@ -6,8 +6,7 @@ import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
-import io.etcdagent.protocol.AgentsView;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport;
@@ -21,15 +20,12 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
@@ -43,6 +39,7 @@ import picocli.CommandLine.Option;
 final class HealthCommands {
 
     private static final double SECONDS_PER_DAY = 86_400;
+    private static final Pattern SENTENCE_BREAK = Pattern.compile("(?<=\\.) (?=[A-Z])");
 
     private HealthCommands() {}
 
@@ -50,7 +47,8 @@ final class HealthCommands {
             name = "health",
             description = {
                 "Show the health of the cluster and this node",
-                "Works without quorum. The first line reports the most severe problem. The exit status is 0 if healthy, 5"
+                "Works without quorum. The first line reports the most severe problem. A running operation, pending"
+                        + " work and an active rollout are also shown. The exit status is 0 if healthy, 5"
                         + " if degraded, and 4 without quorum. Warnings do not affect it. -o classic uses the output"
                         + " format of 'etcdctl cluster-health'. To change the warning thresholds, see"
                         + " ETCD_AGENT_WARN_* in etcd-agent(8)."
@@ -74,13 +72,16 @@ final class HealthCommands {
 
         private List<String> format(HealthReport report) {
             List<String> lines = formatVerdicts(report.cluster(), report.node(), report.disruption());
-            lines.addAll(formatMaintenance(report.disruption(), report.rollout()));
+            lines.addAll(formatActivity(report));
             lines.add("");
             // The cluster's reasons already include the errors of the members.
-            lines.addAll(formatMembers(report.members()));
+            lines.addAll(formatMembers(report.members(), null));
             FailureTolerance tolerance = report.cluster().failureTolerance();
             if (tolerance != null) {
                 lines.add(tolerance.describe());
+            }
+            if (detail) {
+                lines.add("Agent version " + report.node().agentVersion());
             }
             lines.addAll(detail ? formatAllChecks(report.checks()) : formatWarnings(unreportedChecks(report)));
             lines.addAll(NoticeLayout.formatNextSteps(report.next()));
@@ -91,7 +92,8 @@ final class HealthCommands {
     @Command(
             name = "members",
             description = {
-                "List the members and their health",
+                "List the members, their health and their agents",
+                "AGENT is the version of the member's agent, or - if it is not running. The column needs a quorum.",
                 "A member is reported as rolled-back if its data has reverted to an earlier state, for example after a disk"
                         + " image was restored. It may have lost acknowledged writes. Until it is replaced, no other"
                         + " member can be restarted. To replace it, run 'diagnose' and then 'recover'"
@@ -106,7 +108,7 @@ final class HealthCommands {
         }
 
         private static List<String> format(MembersView view) {
-            List<String> lines = new ArrayList<>(formatMembers(view.members()));
+            List<String> lines = new ArrayList<>(formatMembers(view.members(), view.agents()));
             for (MemberHealth member : view.members()) {
                 String error = member.error();
                 if (error != null) {
@@ -119,88 +121,6 @@ final class HealthCommands {
                         + " old, because no member returned an up-to-date list.");
             }
             return lines;
-        }
-    }
-
-    @Command(
-            name = "status",
-            description = {
-                "Show this node's state and its current operation",
-                "Also shows changes to etcd that were made outside the agent."
-            },
-            footer = {"  etcd-agentctl status", "  etcd-agentctl status -o json | jq .operation"})
-    static final class StatusCommand implements Subcommand {
-
-        private static final int MAX_WARNING_LENGTH = 120;
-        private static final Pattern SENTENCE_BREAK = Pattern.compile("(?<=\\.) (?=[A-Z])");
-
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().node(), StatusCommand::format);
-        }
-
-        private static List<String> format(NodeView view) {
-            List<String> lines = formatVerdicts(view.cluster(), view.node(), view.disruption());
-            lines.add("Agent version " + view.node().agentVersion());
-            OperationView operation = view.operation();
-            if (operation != null) {
-                lines.add(OperationRunner.formatTitle(operation) + ": "
-                        + operation.state().wireName());
-                lines.add("  Phase " + operation.phase().wireName() + prefixed(": ", operation.message()));
-            }
-            String warning = view.coordinationWarning();
-            DisruptionView disruption = view.disruption();
-            List<NextStep> steps = new ArrayList<>(view.next());
-            if (disruption != null && warning != null && warning.contains(disruption.operation())) {
-                // The warning already describes the disruption and how to end it.
-                steps.clear();
-                disruption = null;
-            }
-            lines.addAll(formatMaintenance(disruption, view.rollout()));
-            if (warning != null && !warning.isEmpty()) {
-                lines.addAll(formatWarning(warning));
-            }
-            lines.addAll(NoticeLayout.formatNextSteps(steps));
-            return lines;
-        }
-
-        /** Formats a warning. Long warnings are split into one sentence per line. */
-        private static List<String> formatWarning(String warning) {
-            List<String> sentences = warning.length() > MAX_WARNING_LENGTH
-                    ? List.of(SENTENCE_BREAK.split(warning, -1))
-                    : List.of(warning);
-            List<String> lines = new ArrayList<>();
-            for (String sentence : sentences) {
-                lines.add((lines.isEmpty() ? Color.YELLOW.apply("Warning: ") : "  ") + sentence);
-            }
-            return lines;
-        }
-    }
-
-    @Command(
-            name = "agents",
-            description = "List the agents running in this cluster",
-            footer = {"  etcd-agentctl agents", "  etcd-agentctl agents -o json"})
-    static final class AgentsCommand implements Subcommand {
-
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().agents(), AgentsCommand::format);
-        }
-
-        private static List<String> format(AgentsView view) {
-            if (view.agents().isEmpty()) {
-                return List.of("No agents are registered.");
-            }
-            Table table = new Table("MEMBER", "NAME", "HOST", "AGENT", "SINCE");
-            // Sort numerically by member ID to match the member list.
-            Comparator<AgentView> byMemberId = Comparator.comparing(
-                    AgentView::memberId,
-                    Comparator.comparingInt(String::length).thenComparing(Comparator.naturalOrder()));
-            for (AgentView agent : view.agents().stream().sorted(byMemberId).toList()) {
-                table.addRow(agent.memberId(), agent.memberName(), agent.host(), agent.agentVersion(), agent.since());
-            }
-            return table.lines();
         }
     }
 
@@ -313,24 +233,55 @@ final class HealthCommands {
         return unit.mainPid() == 0 ? "" : ", pid " + unit.mainPid();
     }
 
-    /** Formats the disruption record and the active rollout, if any. */
-    private static List<String> formatMaintenance(@Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
+    /** Formats the running operation, the disruption record, the active rollout and the pending work, if any. */
+    private static List<String> formatActivity(HealthReport report) {
         List<String> lines = new ArrayList<>();
+        OperationView operation = report.operation();
+        if (operation != null) {
+            lines.add(OperationRunner.formatTitle(operation) + ": "
+                    + operation.state().wireName());
+            lines.add("  Phase " + operation.phase().wireName() + prefixed(": ", operation.message()));
+        }
+        DisruptionView disruption = report.disruption();
         if (disruption != null) {
             lines.addAll(LockCommands.formatDisruption(disruption));
         }
+        RolloutView rollout = report.rollout();
         if (rollout != null) {
             lines.addAll(RolloutFormatter.formatSummary(rollout));
+        }
+        String warning = report.coordinationWarning();
+        // The warning about a stop or a reboot only repeats its disruption record.
+        if (warning != null
+                && !(disruption != null
+                        && disruption.kind().needsExplicitStart()
+                        && warning.contains(disruption.operation()))) {
+            String prefix = Color.YELLOW.apply("Warning: ");
+            for (String sentence : SENTENCE_BREAK.split(warning, -1)) {
+                lines.add(prefix + sentence);
+                prefix = "  ";
+            }
         }
         return lines;
     }
 
-    private static List<String> formatMembers(List<MemberHealth> members) {
+    /** Formats the table of the members, with a column for their agents unless {@code agents} is null. */
+    private static List<String> formatMembers(List<MemberHealth> members, @Nullable List<AgentView> agents) {
         if (members.isEmpty()) {
             return List.of("No member list is available.");
         }
         Table table = new Table(
-                "ID", "NAME", "VERDICT", "ROLE", "VERSION", "RAFT INDEX", "APPLIED", "DB SIZE", "IN USE", "ENDPOINT");
+                "ID",
+                "NAME",
+                "VERDICT",
+                "ROLE",
+                "VERSION",
+                "RAFT INDEX",
+                "APPLIED",
+                "DB SIZE",
+                "IN USE",
+                "ENDPOINT",
+                agents == null ? "" : "AGENT");
         for (MemberHealth member : members) {
             String endpoint = member.endpoint();
             table.addRow(
@@ -343,9 +294,18 @@ final class HealthCommands {
                     member.raftAppliedIndex() == 0 ? "-" : Long.toUnsignedString(member.raftAppliedIndex()),
                     member.dbSize() == 0 ? "-" : FileSize.format(member.dbSize()),
                     member.dbSizeInUse() == 0 ? "-" : FileSize.format(member.dbSizeInUse()),
-                    endpoint == null ? "-" : endpoint);
+                    endpoint == null ? "-" : endpoint,
+                    agents == null ? "" : findAgentVersion(member, agents));
         }
         return table.lines();
+    }
+
+    private static String findAgentVersion(MemberHealth member, List<AgentView> agents) {
+        return agents.stream()
+                .filter(agent -> agent.memberId().equals(member.id()))
+                .map(AgentView::agentVersion)
+                .findFirst()
+                .orElse("-");
     }
 
     private static String orDash(String text) {

@@ -74,6 +74,9 @@ final class LockCommands {
                                 + " is still running, two members could be down at the same time")
         private boolean force;
 
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
             if (operation == null) {
@@ -82,7 +85,7 @@ final class LockCommands {
                 return lock.disruption() == null ? ExitCode.OK : ExitCode.USAGE;
             }
             UnlockRequest request = new UnlockRequest(operation, reason.require("unlock"), force);
-            if (force && ctl.terminal().interactive() && !confirmRemoval(ctl, operation)) {
+            if (force && !yes.isSet() && ctl.terminal().interactive() && !confirmRemoval(ctl, operation)) {
                 ctl.terminal().printError("The operation ID does not match. Nothing was changed.");
                 return ExitCode.FAILED;
             }

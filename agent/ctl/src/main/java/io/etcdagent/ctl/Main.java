@@ -10,6 +10,7 @@ import io.etcdagent.ctl.HealthCommands.HealthCommand;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.StandardOutput;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
@@ -29,8 +30,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -49,10 +48,24 @@ public final class Main {
     static final Map<String, Supplier<Object>> COMMANDS = createCommands();
 
     /** The group headings in the help text, keyed by the first command of each group. */
-    private static final Map<String, String> GROUPS =
-            Map.of("health", "Inspect", "restart", "Restart and repair", "keys", "Data", "db", "Without an agent");
+    private static final Map<String, String> GROUPS = Map.of(
+            "health",
+            "Check the health",
+            "keys",
+            "Inspect the data",
+            "rolling-restart",
+            "Restart the cluster",
+            "diagnose",
+            "Recover",
+            "members",
+            "Show details",
+            "restart",
+            "Maintain",
+            "join",
+            "Change the members",
+            "db",
+            "Without an agent");
 
-    private static final Pattern DURATION = Pattern.compile("(\\d{1,6}(?:\\.\\d{1,3})?)(ms|s|m|)");
     private static final int BAD_REQUEST = 400;
     private static final String ERROR_PREFIX = "etcd-agentctl: ";
 
@@ -92,31 +105,6 @@ public final class Main {
     private static Map<String, Supplier<Object>> createCommands() {
         Map<String, Supplier<Object>> commands = new LinkedHashMap<>();
         commands.put("health", HealthCommand::new);
-        commands.put("members", HealthCommands.MembersCommand::new);
-        commands.put("status", HealthCommands.StatusCommand::new);
-        commands.put("gates", GatesCommand::new);
-        commands.put("diagnose", DiagnoseCommand::new);
-        commands.put("alarms", AlarmsCommand::commandLine);
-        commands.put("lock", LockCommands.LockCommand::new);
-        commands.put("operations", OperationCommands.OperationsCommand::new);
-        commands.put("agents", HealthCommands.AgentsCommand::new);
-        commands.put("restart", OperationCommands.RestartCommand::new);
-        commands.put("stop", OperationCommands.StopCommand::new);
-        commands.put("start", OperationCommands.StartCommand::new);
-        commands.put("rolling-restart", RolloutCommands.RollingRestartCommand::new);
-        commands.put("upgrade", RolloutCommands.UpgradeCommand::new);
-        commands.put("rollout", RolloutCommands.RolloutCommand::commandLine);
-        commands.put("defragment", OperationCommands.DefragmentCommand::new);
-        commands.put("recover", OperationCommands.RecoverCommand::new);
-        commands.put("rebuild", OperationCommands.RebuildCommand::new);
-        commands.put("join", JoinCommand::new);
-        commands.put("leave", MembershipCommands.LeaveCommand::new);
-        commands.put("remove", MembershipCommands.RemoveCommand::new);
-        commands.put("update-peer-url", MembershipCommands.UpdatePeerUrlCommand::new);
-        commands.put("accept-rollback", AcceptRollbackCommand::new);
-        commands.put("cancel", OperationCommands.CancelCommand::new);
-        commands.put("unlock", LockCommands.UnlockCommand::new);
-        commands.put("reboot-lock", OperationCommands.RebootLockCommand::commandLine);
         commands.put("keys", DataCommands.KeysCommand::new);
         commands.put("get", DataCommands.GetCommand::new);
         commands.put("prefixes", DataCommands.PrefixesCommand::new);
@@ -124,11 +112,34 @@ public final class Main {
         commands.put("leases", DataCommands.LeasesCommand::new);
         commands.put("users", AuthCommands.UsersCommand::new);
         commands.put("roles", AuthCommands.RolesCommand::new);
+        commands.put("rolling-restart", RolloutCommands.RollingRestartCommand::new);
+        commands.put("rollout", RolloutCommands.RolloutCommand::commandLine);
+        commands.put("diagnose", DiagnoseCommand::new);
+        commands.put("recover", OperationCommands.RecoverCommand::new);
+        commands.put("rebuild", OperationCommands.RebuildCommand::new);
+        commands.put("accept-rollback", AcceptRollbackCommand::new);
+        commands.put("members", HealthCommands.MembersCommand::new);
+        commands.put("gates", GatesCommand::new);
+        commands.put("lock", LockCommands.LockCommand::new);
+        commands.put("operations", OperationCommands.OperationsCommand::new);
+        commands.put("restart", OperationCommands.RestartCommand::new);
+        commands.put("stop", OperationCommands.StopCommand::new);
+        commands.put("start", OperationCommands.StartCommand::new);
+        commands.put("upgrade", RolloutCommands.UpgradeCommand::new);
+        commands.put("defragment", OperationCommands.DefragmentCommand::new);
+        commands.put("alarms", AlarmsCommand::commandLine);
         commands.put("snapshot", SnapshotCommand::new);
         commands.put("backup", BackupCommand::commandLine);
+        commands.put("cancel", OperationCommands.CancelCommand::new);
+        commands.put("unlock", LockCommands.UnlockCommand::new);
+        commands.put("join", JoinCommand::new);
+        commands.put("leave", MembershipCommands.LeaveCommand::new);
+        commands.put("remove", MembershipCommands.RemoveCommand::new);
+        commands.put("update-peer-url", MembershipCommands.UpdatePeerUrlCommand::new);
         commands.put("db", DbCommand::commandLine);
         commands.put("wal", WalCommand::commandLine);
         commands.put("completion", CompletionCommand::new);
+        commands.put("reboot-lock", GuardCommand::commandLine);
         return Collections.unmodifiableMap(commands);
     }
 
@@ -206,18 +217,10 @@ public final class Main {
         return lines.toString();
     }
 
-    /** Parses a duration such as {@code 2.5s}, {@code 500ms} or {@code 2m}. The default unit is seconds. */
     private static Duration parseDuration(String text) {
-        Matcher matcher = DURATION.matcher(text);
-        if (!matcher.matches()) {
-            throw new TypeConversionException("expected a duration such as 500ms, 5s or 2m, but was '" + text + "'");
-        }
-        double millisPerUnit = switch (matcher.group(2)) {
-            case "ms" -> 1;
-            case "m" -> 60_000;
-            default -> 1000;
-        };
-        return Duration.ofMillis(Math.round(Double.parseDouble(matcher.group(1)) * millisPerUnit));
+        return Durations.parse(text)
+                .orElseThrow(() -> new TypeConversionException(
+                        "expected a duration such as 500ms, 30s, 5m or 6h, but was '" + text + "'"));
     }
 
     private int execute(ParseResult parseResult) {

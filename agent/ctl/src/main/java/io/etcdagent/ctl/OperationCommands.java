@@ -2,27 +2,17 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
-import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
-import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.LockView.DisruptionView;
-import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationsView;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -70,6 +60,9 @@ final class OperationCommands {
 
         @Option(names = "--dry-run", description = "Check the gates without changing anything")
         private boolean dryRun;
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
         @Override
         OperationRequest request(OperationKind kind) throws CommandException {
@@ -136,7 +129,7 @@ final class OperationCommands {
             description = {
                 "Start the local member after maintenance",
                 "Waits until the member is healthy, and fails on timeout. No other member is restarted until this"
-                        + " one is healthy.",
+                        + " one is healthy. Also releases the lock of a reboot that did not take place.",
                 "Refused if it is unsafe to start etcd: the data is missing, force-new-cluster is set, or the etcd version"
                         + " is incompatible with the cluster. If the data is lost, run 'recover'"
                         + " instead, which also"
@@ -144,123 +137,17 @@ final class OperationCommands {
                 "Gates that can be overridden: no-alarm, settled."
             },
             footer = {"  etcd-agentctl start", "  etcd-agentctl start --settle 30s"})
-    static class StartCommand extends OperationCommand {
+    static final class StartCommand extends OperationCommand {
 
         @Mixin
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             return new OperationRunner(ctl).run(request(OperationKind.START).withSettleSeconds(settle.seconds()));
-        }
-    }
-
-    @Command(
-            name = "reboot-lock",
-            synopsisSubcommandLabel = "acquire|release|guard",
-            description = {
-                "Block restarts while an external tool reboots this host",
-                "Tools that reboot hosts can acquire this lock first, so that only one etcd host is down at a time."
-                        + " If you have no such tool, use 'restart --reboot' or"
-                        + " 'rolling-restart --reboot'. To acquire"
-                        + " the lock on every reboot, see THE GUARD in etcd-agent(8)."
-            },
-            footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
-    static final class RebootLockCommand {
-
-        static CommandLine commandLine() {
-            return new CommandLine(new RebootLockCommand())
-                    .addSubcommand(new AcquireCommand())
-                    .addSubcommand(new ReleaseCommand())
-                    .addSubcommand(new GuardCommand());
-        }
-
-        /**
-         * Returns the disruption record if it belongs to a stop or a reboot lock of the local member. Ignores the
-         * record of a failed attempt to acquire the lock, because the agent is about to remove that record.
-         */
-        private static Optional<DisruptionView> findLocalDisruption(EtcdAgentCtl ctl)
-                throws AgentException, CommandException {
-            DisruptionView disruption = ctl.agent().lock().disruption();
-            if (disruption == null || !disruption.kind().needsExplicitStart() || disruption.phase() != Phase.HOOK) {
-                return Optional.empty();
-            }
-            String operation = disruption.operation();
-            boolean active = ctl.agent().operations().operations().stream()
-                    .filter(candidate -> candidate.id().equals(operation))
-                    .anyMatch(candidate ->
-                            candidate.kind() == OperationKind.STOP || candidate.state() == OperationState.SUCCEEDED);
-            return active ? Optional.of(disruption) : Optional.empty();
-        }
-    }
-
-    @Command(
-            name = "acquire",
-            description = {
-                "Acquire the lock before rebooting this host",
-                "Waits for the restart lock and checks the gates, as 'restart' does. etcd keeps running until the"
-                        + " reboot stops it. The lock is released once the host has rebooted and its member is healthy."
-                        + " Until then, no other member is stopped.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, preflight, settled."
-            },
-            footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
-    static final class AcquireCommand extends StoppingCommand {
-
-        /** Succeeds if this host already holds the lock, so that scripts can retry. */
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            OperationRequest request = request(OperationKind.REBOOT_LOCK);
-            Optional<DisruptionView> localDisruption = RebootLockCommand.findLocalDisruption(ctl);
-            // The guard's record is removed as soon as etcd is healthy, so it does not cover a later reboot.
-            if (localDisruption.isEmpty() || localDisruption.get().kind() == OperationKind.GUARD) {
-                return new OperationRunner(ctl).run(request);
-            }
-            requireOthersHealthy(ctl);
-            return ctl.print(localDisruption.get(), disruption -> {
-                List<String> lines = new ArrayList<>();
-                lines.add(Color.GREEN.apply("This host already holds the reboot lock and can be rebooted now."));
-                lines.add(LockCommands.formatOperation(disruption));
-                lines.addAll(NoticeLayout.formatNextSteps(disruption.releaseSteps()));
-                return lines;
-            });
-        }
-
-        /**
-         * Refuses if another member has failed since the lock was acquired. The remaining gates cannot be checked,
-         * because this node's own disruption record makes them fail.
-         */
-        private static void requireOthersHealthy(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            for (GateView gate : ctl.agent().gates().gates()) {
-                if (gate.is(GateId.OTHERS_HEALTHY) && !gate.passed()) {
-                    throw CommandException.refused(Notice.of("Do not reboot this host now."), List.of(gate));
-                }
-            }
-        }
-    }
-
-    @Command(
-            name = "release",
-            description = {
-                "Release the lock if the host was not rebooted",
-                "Like 'start', waits until the member is healthy and then releases the lock. After a reboot, the"
-                        + " agent does this automatically."
-            },
-            footer = "  etcd-agentctl reboot-lock release")
-    static final class ReleaseCommand extends StartCommand {
-
-        /**
-         * Refuses if the member was stopped with {@code stop}, so that a script's cleanup cannot end the maintenance.
-         */
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            Optional<DisruptionView> disruption = RebootLockCommand.findLocalDisruption(ctl);
-            if (disruption.isPresent() && disruption.get().kind().isMaintenanceStop()) {
-                throw new CommandException(
-                        ExitCode.REFUSED,
-                        Notice.of("Release refused: the local member is stopped for maintenance, not for a reboot.")
-                                .withNext("To start the member", "etcd-agentctl start"));
-            }
-            return super.run(ctl);
         }
     }
 
@@ -281,11 +168,6 @@ final class OperationCommands {
         @Option(names = "--cluster", description = "Defragment all members, one at a time")
         private boolean cluster;
 
-        @Option(
-                names = {"-y", "--yes"},
-                description = "With --cluster: do not ask for confirmation")
-        private boolean yes;
-
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
@@ -301,7 +183,7 @@ final class OperationCommands {
                     RolloutRequest.of(RolloutKind.DEFRAGMENT)
                             .withReason(reason.text())
                             .withDryRun(request.dryRun()),
-                    yes,
+                    yes.isSet(),
                     false);
         }
     }
@@ -372,6 +254,9 @@ final class OperationCommands {
                         "Restore this backup instead of using the member's data: a path, or a name from 'etcd-agentctl backup list'")
         private @Nullable String backup;
 
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
@@ -426,6 +311,9 @@ final class OperationCommands {
 
         @Parameters(paramLabel = "ID", description = "Operation ID, as shown by 'etcd-agentctl operations'")
         private String id = "";
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {

@@ -162,7 +162,7 @@ final class OperationRunner {
 
     private static Notice interruptNotice(OperationView operation) {
         Notice notice = Notice.of("The operation continues in the background.")
-                .withNext("To check its progress", "etcd-agentctl status");
+                .withNext("To check its progress", "etcd-agentctl health");
         // A start cannot be canceled, because its member is already down.
         return operation.kind() == OperationKind.START
                 ? notice

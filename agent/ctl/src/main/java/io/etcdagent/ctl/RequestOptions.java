@@ -4,6 +4,7 @@ import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** Options that several commands share. */
@@ -52,23 +53,34 @@ final class RequestOptions {
         }
     }
 
-    /** The options of a command that shows its plan and asks for confirmation. */
-    static final class ConfirmationOptions {
-
-        @Option(names = "--dry-run", description = "Show the plan without changing anything")
-        private boolean dryRun;
+    /** Every command that changes something has this option, so that scripts need not know which ones ask. */
+    static final class YesOption {
 
         @Option(
                 names = {"-y", "--yes"},
                 description = "Do not ask for confirmation")
         private boolean yes;
 
+        boolean isSet() {
+            return yes;
+        }
+    }
+
+    /** The options of a command that shows its plan and asks for confirmation. */
+    static final class ConfirmationOptions {
+
+        @Option(names = "--dry-run", description = "Show the plan without changing anything")
+        private boolean dryRun;
+
+        @Mixin
+        private final YesOption yes = new YesOption();
+
         boolean isDryRun() {
             return dryRun;
         }
 
         boolean isConfirmed() {
-            return yes;
+            return yes.isSet();
         }
     }
 

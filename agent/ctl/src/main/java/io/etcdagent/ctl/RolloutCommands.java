@@ -59,13 +59,6 @@ final class RolloutCommands {
                 description = "Names or IDs of the members to restart (default: all voting members)")
         private @Nullable String members;
 
-        @Option(
-                names = "--failure-budget",
-                paramLabel = "N",
-                defaultValue = "0",
-                description = "Number of failed members to tolerate before pausing (default: 0)")
-        private int failureBudget;
-
         @Mixin
         private final StartOptions options = new StartOptions();
 
@@ -77,8 +70,7 @@ final class RolloutCommands {
                     RolloutRequest.of(RolloutKind.RESTART)
                             .withHook(hook.name())
                             .withIfRequired(hook.isRestartIfRequired())
-                            .withMembers(parseMembers())
-                            .withFailureBudget(failureBudget));
+                            .withMembers(parseMembers()));
         }
 
         /** Returns the selected members, or null for all members. */
@@ -232,6 +224,9 @@ final class RolloutCommands {
 
         @Mixin
         private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {

@@ -147,10 +147,8 @@ final class RolloutFormatter {
             case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };
         String elapsed = running ? "" : formatElapsed(member, now);
-        // A failure that exceeds the budget pauses the rollout. The cause is then printed with the result.
-        boolean aboutToPause = member.state() == RolloutMemberState.FAILED
-                && rollout.state() == RolloutState.RUNNING
-                && rollout.membersInState(RolloutMemberState.FAILED).size() > rollout.failureBudget();
+        // A failure pauses the rollout. The cause is then printed with the result.
+        boolean aboutToPause = member.state() == RolloutMemberState.FAILED && rollout.state() == RolloutState.RUNNING;
         boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
         return "  " + formatSymbol(member.state()) + ' ' + formatMemberName(member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
@@ -252,8 +250,7 @@ final class RolloutFormatter {
     private static String formatRequest(RolloutView rollout) {
         String options = formatHookOption(rollout.hook())
                 + (rollout.ifRequired() ? " --if-required" : "")
-                + (rollout.overrides() == null ? "" : " --override " + String.join(",", rollout.overrides()))
-                + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
+                + (rollout.overrides() == null ? "" : " --override " + String.join(",", rollout.overrides()));
         return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
                 + prefixed(", reason: ", rollout.reason());
     }
@@ -409,9 +406,6 @@ final class RolloutFormatter {
                     BigDecimal.valueOf(rollout.settleMillis(), 3)
                                     .stripTrailingZeros()
                                     .toPlainString() + "s");
-        }
-        if (rollout.failureBudget() != 0) {
-            command.addOption("--failure-budget", String.valueOf(rollout.failureBudget()));
         }
         return command.addOption("--window", rollout.window()).addOption("--reason", rollout.reason());
     }

@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -45,6 +46,9 @@ final class SnapshotCommand implements Subcommand {
 
     @Option(names = "--force", description = "Replace FILE if it exists")
     private boolean force;
+
+    @Mixin
+    final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {

@@ -36,7 +36,6 @@ final class FailureGoldenIT {
             cluster.run(survivor, "restart");
             cluster.run(survivor, "stop --dry-run");
             cluster.run(survivor, "defragment");
-            cluster.run(survivor, "reboot-lock acquire");
             cluster.run(survivor, "rolling-restart", "y");
             cluster.run(survivor, "defragment --cluster -y");
             cluster.run(failedNode, "health");

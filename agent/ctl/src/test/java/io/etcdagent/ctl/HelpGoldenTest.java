@@ -34,8 +34,12 @@ final class HelpGoldenTest extends CtlFixture {
 
         assertEquals(0, completion.exitCode());
         for (String name : Main.COMMANDS.keySet()) {
-            assertOutContains("  " + name + " ", help);
-            assertOutContains(" " + name, completion);
+            if (name.equals("reboot-lock")) {
+                assertFalse(help.out().contains(name), "the guard's command is internal");
+            } else {
+                assertOutContains("  " + name + " ", help);
+                assertOutContains(" " + name, completion);
+            }
             CtlResult commandHelp = ctl(name, "--help");
             assertEquals(0, assertOutContains("Examples:", commandHelp));
             assertOutContains("Usage: etcd-agentctl " + name, commandHelp);

@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.AcceptedRollback;
-import io.etcdagent.protocol.AgentsView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.BackupsView;
@@ -31,7 +31,6 @@ import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RepairAction;
@@ -175,23 +174,42 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void members_staleList_printsItsAge() throws IOException {
-        startAgent(json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER), true, 65_000)));
+        startAgent(json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER), true, 65_000, null)));
 
         assertEquals(0, assertOutContains("etcd-2 (2f) is slow\nWarning: This list is 1m05s old", ctl("members")));
     }
 
     @Test
-    void status_coordinationWarning_isPrinted() throws IOException {
-        startAgent(json(new NodeView(HEALTHY_NODE, HEALTHY_CLUSTER, null, null, null, "No quorum.", List.of())));
+    void health_coordinationWarning_isPrinted() throws IOException {
+        startAgent(json(new HealthReport(
+                Verdict.HEALTHY,
+                HEALTHY_CLUSTER,
+                List.of(),
+                HEALTHY_NODE,
+                null,
+                null,
+                null,
+                "No quorum.",
+                List.of(),
+                List.of())));
 
-        assertEquals(0, assertOutContains("Warning: No quorum.\n", ctl("status")));
+        assertEquals(0, assertOutContains("Warning: No quorum.\n", ctl("health")));
     }
 
     @Test
-    void agents_noneRegistered_printsNoTable() throws IOException {
-        startAgent(json(new AgentsView(List.of())));
+    void members_agents_showsVersionOrDash() throws IOException {
+        AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", null);
+        startAgent(
+                json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), false, 0, List.of(agent))));
 
-        assertEquals(new CtlResult(0, "No agents are registered.\n", ""), ctl("agents"));
+        assertEquals(
+                List.of("AGENT", "0.1.0", "-"),
+                ctl("members")
+                        .out()
+                        .lines()
+                        .limit(3)
+                        .map(line -> line.substring(line.lastIndexOf(' ') + 1))
+                        .toList());
     }
 
     @Test

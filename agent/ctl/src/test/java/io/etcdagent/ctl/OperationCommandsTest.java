@@ -1,13 +1,8 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.ResponseFixtures.FAILED_GATE;
-import static io.etcdagent.ctl.ResponseFixtures.PASSED_GATE;
-import static io.etcdagent.ctl.ResponseFixtures.REFUSAL;
-import static io.etcdagent.ctl.ResponseFixtures.STARTED_AT;
 import static io.etcdagent.ctl.ResponseFixtures.event;
 import static io.etcdagent.ctl.ResponseFixtures.operation;
 import static io.etcdagent.ctl.ResponseFixtures.problem;
-import static io.etcdagent.protocol.OperationKind.REBOOT_LOCK;
 import static io.etcdagent.protocol.OperationKind.RESTART;
 import static io.etcdagent.protocol.OperationState.FAILED;
 import static io.etcdagent.protocol.OperationState.RUNNING;
@@ -17,18 +12,13 @@ import static io.etcdagent.protocol.client.FakeAgent.lines;
 import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.protocol.GatesReport;
-import io.etcdagent.protocol.LockView;
-import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.OperationEvent;
-import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.Script;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
-import java.util.List;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
 final class OperationCommandsTest extends CtlFixture {
@@ -43,12 +33,6 @@ final class OperationCommandsTest extends CtlFixture {
                3.3s  stop          stopping etcd
             Restarted.
             """;
-
-    private static final Script REBOOT_LOCK_HELD = json(new LockView(
-            null,
-            List.of(),
-            new DisruptionView(
-                    "op-7", REBOOT_LOCK, "1f", "etcd-1", "host1", Phase.HOOK, "", "uid 0", STARTED_AT, 4500)));
 
     @Test
     void restart_repeatedMessage_isPrintedOnce() throws IOException {
@@ -104,7 +88,7 @@ final class OperationCommandsTest extends CtlFixture {
         CtlResult result = ctl("restart");
 
         assertErrContains("Result unknown", result);
-        assertEquals(6, assertErrContains(": etcd-agentctl status\n", result));
+        assertEquals(6, assertErrContains(": etcd-agentctl health\n", result));
     }
 
     @Test
@@ -124,31 +108,15 @@ final class OperationCommandsTest extends CtlFixture {
     }
 
     @Test
-    void rebootLockAcquire_heldAndOtherMemberFailed_refuses() throws IOException {
-        startAgent(
-                REBOOT_LOCK_HELD,
-                rebootLockOperation(SUCCEEDED),
-                json(new GatesReport("1f", "etcd-1", false, List.of(PASSED_GATE, FAILED_GATE))));
+    void everyCommand_notReadOnly_acceptsYes() {
+        Pattern readOnly = Pattern.compile(
+                "health|members|gates|diagnose|lock|operations|keys|get|prefixes|watch|leases|users|roles|completion"
+                        + "|alarms( list)?|backup( list| verify)?|rollout( status| watch| history)?|(db|wal|reboot-lock)( .*)?");
 
-        CtlResult result = ctl("reboot-lock", "acquire");
-
-        assertErrContains("Do not reboot this host now.", result);
-        assertEquals(3, assertErrContains(FAILED_GATE.evidence(), result));
-    }
-
-    /**
-     * A disruption record left by a failed lock acquisition is about to be removed, so the lock must not be treated as
-     * held.
-     */
-    @Test
-    void rebootLockAcquire_recordOfFailedAcquisition_isNotTreatedAsHeld() throws IOException {
-        FakeAgent agent = startAgent(REBOOT_LOCK_HELD, rebootLockOperation(FAILED), REFUSAL);
-
-        assertEquals(3, ctl("reboot-lock", "acquire").exitCode());
-        assertEquals("POST", agent.requests().get(2).method());
-    }
-
-    private static Script rebootLockOperation(OperationState state) {
-        return json(new OperationsView(List.of(operation(REBOOT_LOCK, state, Phase.HOOK, ""))));
+        commands()
+                .forEach((name, command) -> assertEquals(
+                        !readOnly.matcher(name).matches(),
+                        command.getCommandSpec().optionsMap().containsKey("--yes"),
+                        name));
     }
 }

@@ -87,7 +87,7 @@ class ProcessTest extends CtlFixture {
 
 The operation continues in the background.
 Next:
-  To check its progress: etcd-agentctl status
+  To check its progress: etcd-agentctl health
   To cancel it: etcd-agentctl cancel op-7
 """, process);
         }

@@ -95,10 +95,9 @@ final class RequestTest extends CtlFixture {
                         "rolling-restart -y --detach --window 'Sat 02:00-05:00' --reason test",
                         rollingRestart.withWindow("Sat 02:00-05:00").withReason("test")),
                 arguments(
-                        "rolling-restart -y --members 'etcd-1, 2f' --failure-budget 2" + " --hook upgrade --settle 10s",
+                        "rolling-restart -y --members 'etcd-1, 2f' --hook upgrade --settle 10s",
                         rollingRestart
                                 .withMembers(List.of("etcd-1", "2f"))
-                                .withFailureBudget(2)
                                 .withHook("upgrade")
                                 .withSettleSeconds(10.0)),
                 arguments(

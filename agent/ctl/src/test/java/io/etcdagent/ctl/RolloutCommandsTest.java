@@ -147,14 +147,13 @@ final class RolloutCommandsTest extends CtlFixture {
                         member(4, SKIPPED, null, "Up to date."))
                 .toBuilder()
                 .hook("upgrade")
-                .failureBudget(1)
                 .notes(List.of("etcd-5 joined."))
                 .build()));
 
         assertEquals("""
                 State: aborted.
                   1 of 3 members restarted, 1 failed, 1 skipped, 1 not attempted.
-                  Requested at 2026-11-23T03:00:00Z by uid 0 with --hook upgrade --failure-budget 1
+                  Requested at 2026-11-23T03:00:00Z by uid 0 with --hook upgrade
                   +  etcd-1  1f  succeeded  12.0s
                   x  etcd-2  2f  failed     12.0s  Not healthy.
                   .  etcd-3  3f  pending
@@ -163,7 +162,7 @@ final class RolloutCommandsTest extends CtlFixture {
                 Failed gates on etcd-2 (2f):
                   others-healthy  etcd-3 is unreachable.
                 Next: to plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
-                --hook upgrade --failure-budget 1 --dry-run
+                --hook upgrade --dry-run
                 """, ctl("rollout").out());
     }
 

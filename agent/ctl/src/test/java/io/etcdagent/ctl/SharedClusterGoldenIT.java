@@ -44,8 +44,6 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "health");
         cluster.run(follower, "health -o classic");
         cluster.run(follower, "members");
-        cluster.run(follower, "status");
-        cluster.run(follower, "agents");
         cluster.run(follower, "gates");
         cluster.run(follower, "diagnose");
         cluster.run(follower, "alarms");
@@ -100,7 +98,7 @@ final class SharedClusterGoldenIT {
         waiter.awaitOutput("queue position 1");
         cluster.comment("etcd-2 holds the restart lock, and etcd-3 is waiting for it.");
         cluster.run(leader, "lock");
-        cluster.run(otherFollower, "status");
+        cluster.run(otherFollower, "health");
         cluster.run(leader, "restart --dry-run");
         cluster.run(follower, "stop");
         cluster.run(otherFollower, "cancel " + latestOperationId(otherFollower));
@@ -126,13 +124,12 @@ final class SharedClusterGoldenIT {
         Await.until(
                 "the agent reports the stop",
                 TIMEOUT,
-                () -> follower.agent().client().node().coordinationWarning() != null);
-        cluster.run(follower, "status");
+                () -> follower.agent().client().health().coordinationWarning() != null);
+        cluster.run(follower, "health");
         cluster.run(follower, "diagnose");
         cluster.run(leader, "lock");
         cluster.run(leader, "restart");
         cluster.run(leader, "rolling-restart -y");
-        cluster.run(follower, "reboot-lock release");
         cluster.run(leader, "unlock");
         cluster.run(leader, "unlock " + operationId + " --reason test");
         cluster.run(follower, "unlock " + operationId + " --reason test");
@@ -157,14 +154,13 @@ final class SharedClusterGoldenIT {
     @Test
     void rebootLock_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("reboot-lock");
-        cluster.run(follower, "reboot-lock acquire --reason 'new kernel'");
+        cluster.run(follower, "reboot-lock guard --job reboot --timeout 60s");
         awaitDisruption();
-        cluster.run(follower, "reboot-lock acquire");
-        cluster.run(otherFollower, "reboot-lock acquire");
-        cluster.run(follower, "reboot-lock release --settle 0s");
+        cluster.run(otherFollower, "restart");
+        cluster.run(follower, "start --settle 0s");
         cluster.awaitIdle();
         cluster.comment("The host acquires the lock again and is then permanently lost.");
-        cluster.start(follower, "reboot-lock acquire").awaitExit();
+        cluster.start(follower, "reboot-lock guard --job reboot --timeout 60s").awaitExit();
         String operationId = latestOperationId(follower);
         cluster.run(leader, "unlock " + operationId + " --force --reason 'host lost'", operationId);
         cluster.start(follower, "start --settle 0s").awaitExit();
@@ -193,7 +189,7 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "rolling-restart -y --hook patch --settle 0s --reason 'security update'");
         cluster.awaitIdle();
         cluster.run(leader, "rollout status");
-        cluster.run(leader, "status");
+        cluster.run(leader, "health");
         cluster.run(leader, "rolling-restart -y");
         FaultPoints faultPoints = FaultPoints.of(follower.agent());
         faultPoints.arm("etcd-stop.after");

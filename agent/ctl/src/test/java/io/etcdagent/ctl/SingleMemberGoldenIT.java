@@ -122,7 +122,7 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "backup list");
             node.agent().terminate();
             cluster.comment("The agent is stopped.");
-            for (String command : List.of("members", "agents", "operations", "backup list")) {
+            for (String command : List.of("members", "operations", "backup list")) {
                 cluster.transcript().add("etcd-1", CtlRun.start(node.agent().socket(), command));
             }
             cluster.verify();

@@ -38,8 +38,7 @@ final class UsageGoldenTest extends CtlFixture {
             "start --dry-run",
             "reboot-lock",
             "reboot-lock guard",
-            "reboot-lock steal",
-            "reboot-lock release --dry-run",
+            "reboot-lock acquire",
             "defragment --override no-alarm",
             "defragment --settle 2s",
             "defragment --cluster",
@@ -55,7 +54,7 @@ final class UsageGoldenTest extends CtlFixture {
             "rollout --reason test",
             "rollout watch --reason test",
             "rollout history -y",
-            "rollout pause -y",
+            "rollout pause --dry-run",
             "rollout stop",
             "get 'a\\q'",
             "get ''",
@@ -97,7 +96,7 @@ final class UsageGoldenTest extends CtlFixture {
             transcript.add(CtlRun.start(socket(), "restart --timeout 200ms"));
         }
         transcript.comment("The agent was killed and left its socket behind.");
-        transcript.add(CtlRun.start(socket(), "status"));
+        transcript.add(CtlRun.start(socket(), "members"));
         Files.delete(socket());
         startAgent(FakeAgent.raw("SSH-2.0-OpenSSH_9.2\r\n"));
         transcript.comment("Another program is listening on the socket.");

@@ -25,7 +25,7 @@ import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.UnitHistory;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;

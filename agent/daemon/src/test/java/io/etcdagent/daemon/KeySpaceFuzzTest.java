@@ -25,7 +25,7 @@ import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.daemon.operation.rollout.RolloutStore.CurrentPointer;
 import io.etcdagent.daemon.operation.rollout.StoredRollouts;
 import io.etcdagent.daemon.testing.FakeTime;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Instant;

@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.OperationKind;
@@ -92,13 +94,18 @@ final class MaintenanceStopIT {
     @Test
     void rebootLock_keepsMemberRunningAndBlocksPeersUntilStart() throws Exception {
         long pid = agent.etcd().orElseThrow().pid();
-        String operationId = agent.runToSuccess(OperationKind.REBOOT_LOCK).id();
+        assertEquals(
+                GuardResponse.Decision.PROCEED,
+                agent.client()
+                        .guard(new GuardRequest(GuardRequest.Job.REBOOT, false))
+                        .decision());
+        String operationId = agent.client().operations().operations().get(0).id();
         // A package upgrade before the reboot restarts the agent.
         restartAgent();
 
         agent.awaitPendingWork("has held the reboot lock");
-        assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl reboot-lock release");
-        assertRefused(() -> unlock(agent, operationId, false), "reboot-lock release");
+        assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
+        assertRefused(() -> unlock(agent, operationId, false), "etcd-agentctl start");
         assertNotNull(peer.client().lock().disruption());
 
         agent.runToSuccess(OperationKind.START);

@@ -200,7 +200,7 @@ public final class TestAgent {
         Await.until(
                 name + " has no pending work",
                 READY_TIMEOUT,
-                () -> Optional.ofNullable(client().node().coordinationWarning()),
+                () -> Optional.ofNullable(client().health().coordinationWarning()),
                 Optional::isEmpty);
     }
 
@@ -209,7 +209,7 @@ public final class TestAgent {
         Await.until(
                 name + " reports: " + expected,
                 READY_TIMEOUT,
-                () -> String.valueOf(client().node().coordinationWarning()),
+                () -> String.valueOf(client().health().coordinationWarning()),
                 pendingWork -> pendingWork.contains(expected));
     }
 

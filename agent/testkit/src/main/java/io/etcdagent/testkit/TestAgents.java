@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -148,7 +149,10 @@ public final class TestAgents implements AutoCloseable {
         Await.until(
                 "every agent is registered",
                 TIMEOUT,
-                () -> agents.get(0).client().agents().agents().size() >= agents.size());
+                () -> Objects.requireNonNullElse(
+                                        agents.get(0).client().members().agents(), List.of())
+                                .size()
+                        >= agents.size());
     }
 
     /** Restarts an agent's member as a new cluster, with no data and a different cluster token. */

@@ -2,7 +2,6 @@ package io.etcdagent.protocol.client;
 
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
-import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
@@ -14,7 +13,6 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
@@ -81,10 +79,6 @@ public final class AgentClient {
         return get(Routes.HEALTH + "?fresh=true", HealthReport.class);
     }
 
-    public NodeView node() throws AgentException {
-        return get(Routes.NODE, NodeView.class);
-    }
-
     public MembersView members() throws AgentException {
         return get(Routes.MEMBERS, MembersView.class);
     }
@@ -123,10 +117,6 @@ public final class AgentClient {
     /** Returns the active alarms. Requires a quorum. */
     public AlarmsView alarms() throws AgentException {
         return get(Routes.ALARMS, AlarmsView.class);
-    }
-
-    public AgentsView agents() throws AgentException {
-        return get(Routes.AGENTS, AgentsView.class);
     }
 
     /**

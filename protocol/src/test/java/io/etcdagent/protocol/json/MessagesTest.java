@@ -110,7 +110,7 @@ class MessagesTest {
     void read_truncatedInput_throwsMalformedMessageException() {
         MemberHealth member = new MemberHealth(
                 "1", "etcd-1", "https://a:2379", MemberVerdict.HEALTHY, true, false, 7, 7, 20480, 0, "3.4.23", null);
-        byte[] json = Messages.toBytes(new MembersView("cdf8", List.of(member, member), false, 12));
+        byte[] json = Messages.toBytes(new MembersView("cdf8", List.of(member, member), false, 12, null));
         for (int length = 0; length < json.length; length++) {
             byte[] truncated = Arrays.copyOf(json, length);
             assertThrows(

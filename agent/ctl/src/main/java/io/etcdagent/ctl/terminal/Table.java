@@ -14,7 +14,9 @@ public final class Table {
     /** Creates a table. Without headings, it has no header row. */
     public Table(String... headings) {
         if (headings.length > 0) {
-            rows.add(Stream.of(headings).map(Color.BOLD::apply).toList());
+            rows.add(Stream.of(headings)
+                    .map(heading -> heading.isEmpty() ? heading : Color.BOLD.apply(heading))
+                    .toList());
         }
     }
 

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.protocol.AcceptedRollback;
-import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
@@ -20,7 +19,6 @@ import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
@@ -85,8 +83,6 @@ public record AgentApi(
          * than a few seconds.
          */
         HealthReport freshHealth();
-
-        NodeView node();
 
         MembersView members();
 
@@ -165,8 +161,6 @@ public record AgentApi(
 
         /** Removes the disruption record of an abandoned operation. Fails if removing it may be unsafe. */
         LockView unlock(UnlockRequest request, Caller caller) throws ApiException;
-
-        AgentsView agents() throws ApiException;
 
         AlarmsView alarms() throws ApiException;
     }

@@ -71,7 +71,6 @@ public final class AgentRoutes {
                 text("/livez", TEXT, request -> "ok\n"),
                 text("/readyz", TEXT, request -> readiness()),
                 metrics(agent.metrics()),
-                get(Routes.NODE, request -> agent.health().node()),
                 get(Routes.MEMBERS, request -> agent.health().members()),
                 get(Routes.GATES, request -> agent.health().gates()),
                 get(Routes.DIAGNOSIS, request -> LogAccess.filter(agent.health().diagnosis(), request.caller())),
@@ -89,7 +88,6 @@ public final class AgentRoutes {
                                 .decide(
                                         RequestParser.parseGuard(request),
                                         request.caller().name())),
-                get(Routes.AGENTS, request -> agent.locks().agents()),
                 new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
                 get(
                         Routes.OPERATIONS,

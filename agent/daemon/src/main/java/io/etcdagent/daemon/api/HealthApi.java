@@ -3,6 +3,8 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
@@ -23,10 +25,10 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RolloutKind;
@@ -69,6 +71,7 @@ public final class HealthApi implements AgentApi.Health {
     private final Duration staleAfter;
     private final Operations operations;
     private final Rollouts rollouts;
+    private final AgentRegistry registry;
     private final Backups backups;
     private final OtherClusterDetector clusters;
     private final GateCheck gateCheck;
@@ -94,6 +97,7 @@ public final class HealthApi implements AgentApi.Health {
             Duration staleAfter,
             Operations operations,
             Rollouts rollouts,
+            AgentRegistry registry,
             Backups backups,
             OtherClusterDetector clusters,
             GateCheck gateCheck,
@@ -110,6 +114,7 @@ public final class HealthApi implements AgentApi.Health {
         this.staleAfter = staleAfter;
         this.operations = operations;
         this.rollouts = rollouts;
+        this.registry = registry;
         this.backups = backups;
         this.clusters = clusters;
         this.gateCheck = gateCheck;
@@ -146,11 +151,14 @@ public final class HealthApi implements AgentApi.Health {
         Optional<CheckView> otherCluster = clusters.check();
 
         return new HealthReport(
+                report.verdict(),
                 report.cluster(),
                 report.members(),
                 report.node(),
+                operations.current().orElse(null),
                 disruption,
                 rollout,
+                operations.pendingWork().message().or(rollouts::lastError).orElse(null),
                 // The otherCluster check is added only here, because the verdicts already account for it.
                 Stream.concat(checks.stream(), otherCluster.stream()).toList(),
                 nextSteps(report, problems, rollout));
@@ -208,7 +216,17 @@ public final class HealthApi implements AgentApi.Health {
     public MembersView members() {
         // Refresh first, so that a member that has just recovered is not reported as down.
         refresh();
-        return monitor.members();
+        MembersView view = monitor.members();
+        // Without a quorum, reading the registry would only delay the response.
+        if (view.members().stream().noneMatch(member -> member.verdict() == MemberVerdict.HEALTHY)) {
+            return view;
+        }
+        try {
+            return new MembersView(view.clusterId(), view.members(), view.stale(), view.ageMillis(), registry.agents());
+        } catch (CoordinationException e) {
+            log.debug("The agents are unknown: {}", e.getMessage());
+            return view;
+        }
     }
 
     @Override
@@ -225,21 +243,6 @@ public final class HealthApi implements AgentApi.Health {
                 local.map(LocalNode::memberName).orElse(""),
                 gates.stream().allMatch(GateView::passed),
                 gates);
-    }
-
-    @Override
-    public NodeView node() {
-        HealthReport report = health();
-        return new NodeView(
-                report.node(),
-                report.cluster(),
-                operations.current().orElse(null),
-                report.disruption(),
-                report.rollout(),
-                Stream.concat(operations.pendingWork().message().stream(), rollouts.lastError().stream())
-                        .findFirst()
-                        .orElse(null),
-                report.next());
     }
 
     /**

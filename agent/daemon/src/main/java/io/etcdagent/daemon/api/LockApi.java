@@ -12,13 +12,11 @@ import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.client.LeaseId;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.operation.DisruptionUnlocker;
-import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.LockView;
@@ -39,7 +37,6 @@ public final class LockApi implements AgentApi.Locks {
     private final RestartLock lock;
     private final DisruptionRecord record;
     private final DisruptionUnlocker unlocker;
-    private final AgentRegistry registry;
     private final EtcdFailover etcd;
     private final Supplier<Optional<MemberList>> members;
 
@@ -48,13 +45,11 @@ public final class LockApi implements AgentApi.Locks {
             RestartLock lock,
             DisruptionRecord record,
             DisruptionUnlocker unlocker,
-            AgentRegistry registry,
             EtcdFailover etcd,
             Supplier<Optional<MemberList>> members) {
         this.lock = lock;
         this.record = record;
         this.unlocker = unlocker;
-        this.registry = registry;
         this.etcd = etcd;
         this.members = members;
     }
@@ -117,15 +112,6 @@ public final class LockApi implements AgentApi.Locks {
             throw quorumUnavailable(e);
         }
         return lock();
-    }
-
-    @Override
-    public AgentsView agents() throws ApiException {
-        try {
-            return new AgentsView(registry.agents());
-        } catch (CoordinationException e) {
-            throw quorumUnavailable(e);
-        }
     }
 
     @Override

@@ -47,6 +47,9 @@ final class RequestParser {
 
     static OperationRequest parseOperation(Request request) throws ApiException {
         OperationRequest operation = read(request, OperationRequest.class);
+        require(
+                operation.kind() != OperationKind.REBOOT_LOCK,
+                "The kind reboot-lock is no longer supported. Request a restart with the hook \"reboot\", or enable etcd-agent-guard.service.");
         checkReason(operation.reason());
         checkHook(operation.hook());
         checkIfRequired(operation.ifRequired(), operation.kind() == OperationKind.RESTART, operation.hook());
@@ -108,18 +111,12 @@ final class RequestParser {
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
                 "\"hook\" is only valid for restarts and upgrades.");
-        require(
-                FieldRules.isFailureBudget(rollout.failureBudget()),
-                "\"failureBudget\" must be between 0 and " + FieldRules.MAX_FAILURE_BUDGET + '.');
-
         checkTargetVersion(rollout.targetVersion(), rollout.hook());
         boolean isUpgrade = rollout.kind() == RolloutKind.UPGRADE;
         require(
                 isUpgrade == (rollout.targetVersion() != null),
                 "\"targetVersion\" is required for an upgrade, and only valid for an upgrade.");
-        require(
-                !isUpgrade || (rollout.members() == null && rollout.failureBudget() == 0),
-                "\"members\" and \"failureBudget\" are not valid for an upgrade.");
+        require(!isUpgrade || rollout.members() == null, "\"members\" is not valid for an upgrade.");
         List<String> members = rollout.members();
         require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
         return rollout;

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -44,8 +45,7 @@ final class ConfigParser {
     private static final String CERTIFICATE_NAMES_FORMAT =
             "a comma-separated list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS";
 
-    private static final Pattern DURATION = Pattern.compile("([1-9]\\d{0,3})([mhd])");
-    private static final String DURATION_FORMAT = "a duration such as 30m, 6h or 1d";
+    private static final String DURATION_FORMAT = "a duration of at least 1m, such as 30m, 6h or 1d";
 
     private static final Map<String, Level> LEVELS = Map.of(
             "error", Level.SEVERE,
@@ -177,7 +177,7 @@ final class ConfigParser {
 
     private Backups.BackupConfig backups() {
         return new Backups.BackupConfig(
-                parseOptional(Setting.BACKUP_INTERVAL, ConfigParser::parseDuration, DURATION_FORMAT),
+                parseOptional(Setting.BACKUP_INTERVAL, ConfigParser::parseBackupPeriod, DURATION_FORMAT),
                 optionalPath(Setting.BACKUP_DIR).orElseGet(() -> Path.of(value(Setting.STATE_DIR), "backups")),
                 parse(
                         Setting.BACKUP_RETENTION,
@@ -189,7 +189,7 @@ final class ConfigParser {
     private static BackupFiles.Retention parseRetention(String text) {
         String[] parts = text.split(",", -1);
         require(parts.length == 2 && parts[0].strip().matches("[1-9]\\d{0,3}"), text);
-        return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), parseDuration(parts[1]));
+        return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), parseBackupPeriod(parts[1]));
     }
 
     private static MaintenanceWindow parseWindow(String text) {
@@ -200,15 +200,12 @@ final class ConfigParser {
         }
     }
 
-    private static Duration parseDuration(String text) {
-        Matcher parts = DURATION.matcher(text.strip());
-        require(parts.matches(), text);
-        long amount = Long.parseLong(parts.group(1));
-        return switch (parts.group(2)) {
-            case "m" -> Duration.ofMinutes(amount);
-            case "h" -> Duration.ofHours(amount);
-            default -> Duration.ofDays(amount);
-        };
+    /** Requires a unit, because a plain number is more likely to mean hours or days than seconds. */
+    private static Duration parseBackupPeriod(String text) {
+        require(!text.strip().matches("[\\d.]+"), text);
+        return Durations.parse(text)
+                .filter(period -> period.toMinutes() >= 1)
+                .orElseThrow(() -> new IllegalArgumentException(text));
     }
 
     private String value(Setting setting) {
@@ -243,12 +240,11 @@ final class ConfigParser {
     private Duration seconds(Setting setting) {
         return parse(
                 setting,
-                value -> {
-                    long seconds = Long.parseLong(value);
-                    require(seconds >= 1 && seconds <= 86_400, value);
-                    return Duration.ofSeconds(seconds);
-                },
-                "a whole number of seconds from 1 to 86400",
+                value -> Durations.parse(value)
+                        .filter(duration ->
+                                duration.toMillisPart() == 0 && !duration.isZero() && duration.toSeconds() <= 86_400)
+                        .orElseThrow(() -> new IllegalArgumentException(value)),
+                "a duration in whole seconds from 1s to 1d, such as 30s or 5m",
                 Duration.ofSeconds(1));
     }
 

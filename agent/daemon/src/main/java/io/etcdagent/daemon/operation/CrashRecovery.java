@@ -639,8 +639,7 @@ final class CrashRecovery {
 
     /**
      * Writes the final phase of a stop or a reboot lock to its record, in case the operation failed to do so.
-     * {@code etcd-agentctl reboot-lock} uses that phase to detect that the lock is held and that the member must not be
-     * started.
+     * That phase shows that the lock is held and that the member must not be started.
      */
     private void completeRecord(StoredDisruption record) {
         try {

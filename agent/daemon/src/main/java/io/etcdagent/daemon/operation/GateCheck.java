@@ -154,7 +154,7 @@ public final class GateCheck implements OperationGates {
     }
 
     private static boolean isFollowedByStart(OperationRequest request) {
-        return request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK;
+        return request.kind() == OperationKind.RESTART;
     }
 
     /** Returns the state of the restart lock for a caller that does not hold it. */

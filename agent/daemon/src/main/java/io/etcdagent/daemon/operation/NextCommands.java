@@ -6,8 +6,8 @@ import io.etcdagent.protocol.NextStep;
 final class NextCommands {
 
     static final NextStep RELEASE_REBOOT_LOCK =
-            new NextStep("To cancel the reboot", "etcd-agentctl reboot-lock release");
-    static final NextStep STATUS = new NextStep("To check the progress", "etcd-agentctl status");
+            new NextStep("To release the lock without a reboot", "etcd-agentctl start");
+    static final NextStep STATUS = new NextStep("To check the progress", "etcd-agentctl health");
     static final NextStep LIST_OPERATIONS = new NextStep("To list the operations", "etcd-agentctl operations");
     static final NextStep AGENT_LOG = new NextStep("To read the agent's log", "journalctl -u etcd-agent");
 

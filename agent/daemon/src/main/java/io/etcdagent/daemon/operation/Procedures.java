@@ -41,12 +41,6 @@ public final class Procedures {
                 gates,
                 run -> new RestartOperation(run, gates, localEtcd, lifecycle, hookRunner)));
         register(new BuiltInProcedure(
-                OperationKind.REBOOT_LOCK,
-                localEtcd,
-                restartOverrides,
-                gates,
-                run -> new RebootLockOperation(run, gates, lifecycle)));
-        register(new BuiltInProcedure(
                 OperationKind.GUARD,
                 localEtcd,
                 StartGates.overridable(),

@@ -10,7 +10,6 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.protocol.AcceptedRollback;
-import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GatesReport;
@@ -18,7 +17,6 @@ import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
@@ -119,11 +117,6 @@ public final class FakeAgentApi
     }
 
     @Override
-    public NodeView node() {
-        return Samples.nodeView();
-    }
-
-    @Override
     public MembersView members() {
         return Samples.MEMBERS;
     }
@@ -155,11 +148,6 @@ public final class FakeAgentApi
             throw ProblemType.CONFLICT.toException("The disruption record belongs to another operation.");
         }
         return Samples.LOCK;
-    }
-
-    @Override
-    public AgentsView agents() {
-        return Samples.AGENTS;
     }
 
     @Override

@@ -1,8 +1,7 @@
 package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.protocol.AgentsView;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.BackupsView;
@@ -24,7 +23,6 @@ import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -60,8 +58,8 @@ public final class Samples {
             List.of(new BackupView("etcd-20261123T030000Z-r41.db", TIME, 41, 20_512, false)),
             new BackupTask(TIME, OperationState.RUNNING, "creating a backup"),
             null);
-    static final AgentsView AGENTS = new AgentsView(
-            List.of(new AgentView("7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, "3f1c9a0e5b7d2c48")));
+    private static final List<AgentView> AGENTS =
+            List.of(new AgentView("7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, "3f1c9a0e5b7d2c48"));
     static final GatesReport GATES = new GatesReport("7c37f7dc10558fae", "etcd-1", false, List.of(FAILED_GATE));
     static final String LOG_LINE = "panic: tocommit(61) is out of range";
     static final DiagnosisReport DIAGNOSIS = new DiagnosisReport(
@@ -89,7 +87,7 @@ public final class Samples {
             RepairAction.RECOVER,
             List.of(NextStep.diagnose()));
     public static final String METRICS = "# HELP up Test metric.\n# TYPE up gauge\nup 1\n";
-    static final MembersView MEMBERS = new MembersView("cdf818194e3a8c32", List.of(), false, 7);
+    static final MembersView MEMBERS = new MembersView("cdf818194e3a8c32", List.of(), false, 7, AGENTS);
 
     private Samples() {}
 
@@ -131,17 +129,6 @@ public final class Samples {
                 stale,
                 "0.1.0",
                 null);
-    }
-
-    static NodeView nodeView() {
-        return new NodeView(
-                node(Verdict.HEALTHY, false),
-                new ClusterHealth("cdf818194e3a8c32", Verdict.HEALTHY, List.of(), FailureTolerance.of(3, 3)),
-                null,
-                null,
-                null,
-                null,
-                List.of());
     }
 
     static OperationView operation(OperationState state, String message) {

@@ -59,8 +59,8 @@ class AgentConfigTest {
                 invalid(Setting.ETCD_PASSWORD_FILE, "password"),
                 invalid(Setting.UNIT, "etcd", "etc*.service"),
                 invalid(Setting.HOOK_TIMEOUT, "0"),
-                invalid(Setting.HEALTH_INTERVAL, "0", "5s", "1.5"),
-                invalid(Setting.VERIFY_TIMEOUT, "86401", "-1"),
+                invalid(Setting.HEALTH_INTERVAL, "0", "5min", "1.5", "500ms"),
+                invalid(Setting.VERIFY_TIMEOUT, "86401", "2d", "-1"),
                 invalid(Setting.BACKUP_INTERVAL, "6", "0h", "30s"),
                 invalid(Setting.BACKUP_DIR, "backups"),
                 invalid(Setting.DEFRAGMENT_WINDOW, "Sunday", "02:00-25:00", "02:00-05:00 Mars/Olympus"),
@@ -131,7 +131,7 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_UNIT", "etcd@main.service");
         environment.put("ETCD_AGENT_HEALTH_INTERVAL", "1");
         environment.put("ETCD_AGENT_VERIFY_TIMEOUT", "86400");
-        environment.put("ETCD_AGENT_HOOK_TIMEOUT", "30");
+        environment.put("ETCD_AGENT_HOOK_TIMEOUT", "30s");
         environment.put("ETCD_AGENT_BACKUP_INTERVAL", "6h");
         environment.put("ETCD_AGENT_BACKUP_DIR", "/b");
         environment.put("ETCD_AGENT_BACKUP_RETENTION", "10, 90m");

@@ -196,13 +196,6 @@ final class RestartIT {
     }
 
     @Test
-    void rebootLock_preflightFails_isRefused() throws Exception {
-        unit.setPreflight(PreflightFinding.Kind.NO_DATA);
-
-        assertEquals(OperationState.REFUSED, execute(OperationKind.REBOOT_LOCK).state());
-    }
-
-    @Test
     void stop_preflightFails_succeedsButStartIsRefused() throws Exception {
         unit.setPreflight(PreflightFinding.Kind.NO_DATA);
 

@@ -860,15 +860,15 @@ class AdviceSimulationTest {
             cluster.host1.restoreDiskImage(image);
             cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
             cluster.fixture.settle();
-            assertNotEquals(List.of("etcd-agentctl status"), cluster.advice(cluster.host1));
+            assertNotEquals(List.of("etcd-agentctl health"), cluster.advice(cluster.host1));
 
             cluster.run(cluster.host1, "start", Outcome.UNKNOWN);
 
-            assertEquals(List.of("etcd-agentctl status"), cluster.advice(cluster.host1));
+            assertEquals(List.of("etcd-agentctl health"), cluster.advice(cluster.host1));
 
             cluster.awaitCrashRecovery(cluster.host1);
 
-            assertNotEquals(List.of("etcd-agentctl status"), cluster.advice(cluster.host1));
+            assertNotEquals(List.of("etcd-agentctl health"), cluster.advice(cluster.host1));
         });
     }
 

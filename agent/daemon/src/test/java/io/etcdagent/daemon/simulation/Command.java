@@ -15,7 +15,6 @@ public sealed interface Command {
     /** The commands that print a report with next steps. */
     enum Report implements Command {
         HEALTH,
-        STATUS,
         DIAGNOSE,
         GATES,
         /** The command {@code lock}. */

@@ -90,11 +90,10 @@ public final class CommandParser {
         }
         return switch (next()) {
             case "health" -> Report.HEALTH;
-            case "status" -> Report.STATUS;
             case "diagnose" -> Report.DIAGNOSE;
             case "gates" -> Report.GATES;
             case "lock" -> Report.LOCK;
-            case "members", "operations", "agents", "wal", "db" -> Report.OTHER;
+            case "members", "operations", "wal", "db" -> Report.OTHER;
             case "rollout" -> {
                 require(words.isEmpty());
                 yield Report.OTHER;
@@ -115,11 +114,6 @@ public final class CommandParser {
             case "stop" -> immediate(request(OperationKind.STOP));
             case "start" -> immediate(request(OperationKind.START));
             case "defragment" -> immediate(request(OperationKind.DEFRAGMENT));
-            case "reboot-lock" -> {
-                boolean acquire = flag("acquire");
-                require(acquire || flag("release"));
-                yield immediate(request(acquire ? OperationKind.REBOOT_LOCK : OperationKind.START));
-            }
             case "recover" -> confirmed(request(OperationKind.RECOVER));
             case "leave" -> confirmed(request(OperationKind.LEAVE));
             case "update-peer-url" -> confirmed(request(OperationKind.UPDATE_PEER_URL));

@@ -304,7 +304,7 @@ final class DisasterSchedule {
         String consent = random.nextInt(4) == 0 ? " --accept-loss " + other.name() : "";
         switch (kind) {
             case RESTART, STOP, START, DEFRAGMENT, LEAVE -> runAsync(host, "etcd-agentctl " + kind.wireName());
-            case REBOOT_LOCK -> runAsync(host, "etcd-agentctl reboot-lock acquire");
+            case REBOOT_LOCK -> terminals.start("reboot lock", () -> takeRebootLock(host));
             case GUARD -> {
                 Job job = pick(List.of(Job.values()));
                 (random.nextBoolean() ? List.of(host) : inventory.reachableHosts())
@@ -378,6 +378,19 @@ final class DisasterSchedule {
         note("a guarded " + job.wireName() + " is queued on " + host.name());
         invariants.onEvent();
         guardedJobs.add(SimulatedGuard.submit(scheduler, host, job, state -> onGuardDecision(host, job, state)));
+    }
+
+    /** Asks the guard for a reboot that then does not take place, so that its record stays. */
+    private void takeRebootLock(SimulatedHost host) {
+        note("the guard asks for a reboot of " + host.name());
+        invariants.onEvent();
+        SimulatedGuard.ask(host, SimulatedGuard.REBOOT_REQUEST);
+        boolean held = host.checkpoints()
+                .storedCheckpoint()
+                .filter(checkpoint -> checkpoint.kind() == OperationKind.REBOOT_LOCK)
+                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.HOOK)
+                .isPresent();
+        statistics.record(OperationKind.REBOOT_LOCK.wireName(), held ? Outcome.SUCCEEDED : Outcome.REFUSED);
     }
 
     private void onGuardDecision(SimulatedHost host, Job job, SimulatedGuard.State state) {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.ApiException;
@@ -7,6 +8,7 @@ import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
@@ -78,6 +80,12 @@ final class RepairFixture {
     /** Submits a request, and returns the ID of the operation unless the request is rejected. */
     Optional<String> submit(SimulatedHost host, OperationRequest request) {
         try {
+            if (request.kind() == OperationKind.REBOOT_LOCK) {
+                SimulatedGuard.ask(host, SimulatedGuard.REBOOT_REQUEST);
+                OperationView operation = lastOperation(host);
+                assertEquals(OperationKind.REBOOT_LOCK, operation.kind());
+                return Optional.of(operation.id());
+            }
             return host.call(api -> api.operations().start(request, Optional.empty(), OPERATOR))
                     .map(OperationView::id);
         } catch (ApiException | RequestRefusedException e) {

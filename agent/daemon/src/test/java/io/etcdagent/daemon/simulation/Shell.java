@@ -23,7 +23,6 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -195,13 +194,6 @@ final class Shell {
             case HEALTH -> {
                 HealthReport health = call(host, api -> api.health().freshHealth());
                 yield Output.succeeded(summarize(health), health.next());
-            }
-            case STATUS -> {
-                NodeView view = call(host, api -> api.health().node());
-                OperationView operation = view.operation();
-                yield Output.succeeded(
-                        (operation == null ? "idle" : operation.message()) + ", warning: " + view.coordinationWarning(),
-                        view.next());
             }
             case DIAGNOSE -> {
                 DiagnosisReport diagnosis = call(host, api -> api.health().diagnosis());

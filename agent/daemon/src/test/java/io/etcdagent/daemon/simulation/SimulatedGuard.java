@@ -17,6 +17,9 @@ final class SimulatedGuard {
     /** The {@code GUARD_TIMEOUT} setting. */
     static final Duration TIMEOUT = Duration.ofMinutes(5);
 
+    /** The only way to get a record of the kind {@code REBOOT_LOCK}. */
+    static final GuardRequest REBOOT_REQUEST = new GuardRequest(Job.REBOOT, false);
+
     private static final Duration RETRY_DELAY = Duration.ofSeconds(1);
 
     enum State {

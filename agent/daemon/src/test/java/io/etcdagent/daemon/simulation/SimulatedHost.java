@@ -607,6 +607,12 @@ final class SimulatedHost {
     }
 
     void submit(OperationKind kind, Optional<String> hook) {
+        if (kind == OperationKind.REBOOT_LOCK) {
+            send(
+                    "ask the guard for a reboot",
+                    target -> target.api().guard().decide(SimulatedGuard.REBOOT_REQUEST, "op"));
+            return;
+        }
         Duration gateTimeout = scheduler.randomLogDuration(Duration.ofMinutes(1));
         int settleSeconds = scheduler.random().nextInt(3);
         stopRequested |= kind == OperationKind.STOP;
@@ -647,8 +653,7 @@ final class SimulatedHost {
         RolloutRequest request = RolloutRequest.defaults()
                 .withHook(hook.orElse(null))
                 .withSettleSeconds(settleSeconds)
-                .withMembers(members.stream().map(host -> host.name).toList())
-                .withFailureBudget(scheduler.random().nextInt(2));
+                .withMembers(members.stream().map(host -> host.name).toList());
         send("start rollout", target -> target.rollouts().submit(request, "op", Optional.empty()));
     }
 

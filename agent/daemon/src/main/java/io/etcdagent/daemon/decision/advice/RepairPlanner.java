@@ -44,7 +44,7 @@ public final class RepairPlanner {
     private record Row(Predicate<RepairPlanner> condition, Function<RepairPlanner, Plan> plan) {}
 
     private static final Plan AWAIT =
-            Plan.of(RepairAction.WAIT, new NextStep("Wait for the agent. To see its progress", "etcd-agentctl status"));
+            Plan.of(RepairAction.WAIT, new NextStep("Wait for the agent. To see its progress", "etcd-agentctl health"));
 
     private static final List<Row> TABLE = List.of(
             new Row(RepairPlanner::isOperating, planner -> AWAIT),
@@ -534,8 +534,7 @@ public final class RepairPlanner {
                 Plan.of(
                         RepairAction.START,
                         awaitsReboot
-                                ? new NextStep(
-                                        "To release the lock without a reboot", "etcd-agentctl reboot-lock release")
+                                ? new NextStep("To release the lock without a reboot", "etcd-agentctl start")
                                 : Steps.START.withPurpose("To end the maintenance"));
             case OPERATING, KEEP_RUNNING -> AWAIT;
             case NONE ->

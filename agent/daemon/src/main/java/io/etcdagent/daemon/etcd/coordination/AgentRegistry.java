@@ -11,7 +11,7 @@ import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.DedupLogger;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

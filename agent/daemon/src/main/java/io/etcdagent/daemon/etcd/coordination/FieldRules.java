@@ -19,7 +19,6 @@ public final class FieldRules {
         }
     }
 
-    public static final int MAX_FAILURE_BUDGET = 100;
     public static final int MAX_REASON_LENGTH = 500;
     public static final Duration MAX_SETTLE_TIME = Duration.ofHours(1);
 
@@ -57,10 +56,6 @@ public final class FieldRules {
     /** Returns whether the text is an etcd release, such as {@code 3.6.17}. */
     public static boolean isVersion(@Nullable String text) {
         return matches(VERSION, text);
-    }
-
-    public static boolean isFailureBudget(int budget) {
-        return budget >= 0 && budget <= MAX_FAILURE_BUDGET;
     }
 
     /** A rollout can be forged, so it must not override the gates that protect the other members. */

@@ -88,7 +88,7 @@ public final class InvalidValueScanner {
 
     /** The first step to suggest for a value that a newer agent may have written. */
     public static final NextStep COMPARE_VERSIONS =
-            new NextStep("Upgrade this agent if another one is newer. To list their versions", "etcd-agentctl agents");
+            new NextStep("Upgrade this agent if another one is newer. To list their versions", "etcd-agentctl members");
 
     private static final Logger log = LoggerFactory.getLogger(InvalidValueScanner.class);
 

@@ -80,7 +80,8 @@ public final class HealthReporter {
                 view.members().map(list -> list.clusterId().hex()).orElse(null),
                 members(view),
                 view.members().isEmpty() || view.isListStale() || isStale(age),
-                view.listAge().plus(age).toMillis());
+                view.listAge().plus(age).toMillis(),
+                null);
     }
 
     private boolean isStale(Duration age) {

@@ -98,7 +98,7 @@ abstract class MembershipOperation extends Operation {
         return OperationResult.unfinished(Notice.of(run.request().kind().displayName() + " is not finished.")
                 .withDetail(cause)
                 .withDetail("The agent will retry.")
-                .withNext("To follow the progress", "etcd-agentctl status"));
+                .withNext("To follow the progress", "etcd-agentctl health"));
     }
 
     final OperationResult unconfirmedRemoval() {

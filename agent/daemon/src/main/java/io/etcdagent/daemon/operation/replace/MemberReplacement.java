@@ -365,7 +365,7 @@ final class MemberReplacement {
         Notice notice = Notice.of(run.checkpoint().kind().displayName() + " is not finished.")
                 .withDetail(cause)
                 .withDetail("Other restarts are blocked while the agent retries.")
-                .withNext("To follow the progress", "etcd-agentctl status");
+                .withNext("To follow the progress", "etcd-agentctl health");
         if (plan().added().isPresent() && !isBefore(Phase.PROMOTE)) {
             notice = notice.withNext(new NextStep(
                             "To abort, remove the new member",

@@ -145,8 +145,8 @@ public record Rollout(
         return member.name() + " (" + member.id() + ")";
     }
 
-    boolean isFailureBudgetExceeded() {
-        return view.membersInState(RolloutMemberState.FAILED).size() > view.failureBudget();
+    boolean hasFailedMember() {
+        return !view.membersInState(RolloutMemberState.FAILED).isEmpty();
     }
 
     /** Returns the view for a dry run, which includes all gates. */
@@ -168,15 +168,14 @@ public record Rollout(
     }
 
     /**
-     * Returns the member that is in progress, or else the first pending one. Returns empty if the failure budget is
-     * exceeded.
+     * Returns the member that is in progress, or else the first pending one. Returns empty if a member has failed.
      *
      * <p>Each agent computes this independently. If two agents disagree, for example during a leader change, the first
      * to write its step wins. Mutual exclusion is provided by the restart lock and the disruption record, not by this
      * order.
      */
     Optional<RolloutMemberView> nextMember(Optional<MemberId> leader) {
-        return isFailureBudgetExceeded()
+        return hasFailedMember()
                 ? Optional.empty()
                 : Stream.concat(
                                 view.membersInState(RolloutMemberState.RUNNING).stream(),
@@ -198,7 +197,7 @@ public record Rollout(
     }
 
     /**
-     * Ends the rollout if all members have finished, or pauses it if the failure budget is exceeded. Otherwise returns
+     * Ends the rollout if all members have finished, or pauses it if one has failed. Otherwise returns
      * it unchanged.
      */
     Rollout conclude(String now) {
@@ -208,16 +207,11 @@ public record Rollout(
         if (isActive() && allFinished && failedMembers.isEmpty()) {
             return end(RolloutState.SUCCEEDED, Notice.of(successSummary()), now);
         }
-        if (!isRunning() || !(allFinished || isFailureBudgetExceeded())) {
+        if (!isRunning() || failedMembers.isEmpty()) {
             return this;
         }
         String labels = failedMembers.stream().map(Rollout::label).collect(Collectors.joining(", "));
-        return isFailureBudgetExceeded()
-                ? pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failedMembers), now)
-                : end(
-                        RolloutState.FAILED,
-                        withMemberDetails(Notice.of(title() + " failed on " + labels + "."), failedMembers),
-                        now);
+        return pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failedMembers), now);
     }
 
     String successSummary() {

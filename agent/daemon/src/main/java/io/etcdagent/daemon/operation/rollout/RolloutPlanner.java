@@ -20,7 +20,7 @@ import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -184,7 +184,6 @@ public final class RolloutPlanner {
                 .ifRequired(request.ifRequired())
                 .settleMillis(
                         OperationRequest.settleTime(request.settleSeconds()).toMillis())
-                .failureBudget(request.failureBudget())
                 .upgrade(upgrade)
                 .window(request.window())
                 .overrides(request.overrides())
@@ -390,7 +389,7 @@ public final class RolloutPlanner {
                         GateId.ALL_AGENTS_RUNNING,
                         "No agent is running for " + String.join(", ", missing) + ".",
                         new NextStep("On each of those hosts", "systemctl start etcd-agent"),
-                        new NextStep("To list the running agents", "etcd-agentctl agents"));
+                        new NextStep("To list the running agents", "etcd-agentctl members"));
     }
 
     /**

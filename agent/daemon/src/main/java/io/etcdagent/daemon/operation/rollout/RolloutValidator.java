@@ -47,7 +47,6 @@ final class RolloutValidator {
                 "settleMillis",
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
         require("overrides", FieldRules.isRolloutOverrides(view.overrides()));
-        require("failureBudget", FieldRules.isFailureBudget(view.failureBudget()));
         UpgradeView upgrade = view.upgrade();
         // An upgrade must have a hook, because only rollouts with a hook are authenticated.
         require(

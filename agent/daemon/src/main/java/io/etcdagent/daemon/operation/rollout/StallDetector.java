@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation.rollout;
 import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;

@@ -13,7 +13,7 @@ import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LocalCluster;
 import java.time.Duration;

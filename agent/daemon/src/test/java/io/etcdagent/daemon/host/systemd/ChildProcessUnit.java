@@ -97,7 +97,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     public ManualCommands manualCommands() {
         return new ManualCommands(
                 "etcd",
-                "etcd-agentctl status",
+                "etcd-agentctl health",
                 "tail -n 50 " + logFile,
                 "etcd-agent --check-config",
                 "etcd-agentctl start",

@@ -84,14 +84,10 @@ final class RolloutTest {
     }
 
     @Test
-    void nextMember_failureBudgetExceeded_isEmpty() {
+    void nextMember_memberFailed_isEmpty() {
         assertEquals(
                 "none",
                 nextMember(withMemberState(withMemberState(initial, M1, FAILED, 1), M2, RUNNING, 2), NO_LEADER));
-
-        Rollout lenient = withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1);
-        assertEquals("m2", nextMember(lenient, NO_LEADER));
-        assertEquals("none", nextMember(withMemberState(lenient, M2, FAILED, 2), NO_LEADER));
     }
 
     @Test
@@ -126,7 +122,7 @@ final class RolloutTest {
     }
 
     @Test
-    void conclude_failureBudgetExceeded_pausesWithCause() {
+    void conclude_memberFailed_pausesWithCause() {
         Rollout paused = withMemberState(withMemberState(initial, M1, SUCCEEDED, 1), M2, FAILED, 2)
                 .conclude(NOW);
 
@@ -141,16 +137,13 @@ final class RolloutTest {
     }
 
     @Test
-    void conclude_failureWithinBudget_failsAtTheEnd() {
-        Rollout oneFailed =
-                withMemberState(withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1), M2, SUCCEEDED, 2);
-        assertEquals(oneFailed, oneFailed.conclude(NOW));
+    void conclude_failureWithinBudgetOfOlderAgent_pauses() {
+        Rollout oneFailed = withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1);
+        assertEquals("none", nextMember(oneFailed, NO_LEADER));
 
-        Rollout ended = withMemberState(oneFailed, M3, SUCCEEDED, 3).conclude(NOW);
-        assertEquals(RolloutState.FAILED, ended.view().state());
-        assertEquals(
-                "Rolling restart r1 failed on m1 (11). Status of m1.",
-                ended.view().message());
+        Rollout paused = oneFailed.conclude(NOW);
+        assertEquals(RolloutState.PAUSED, paused.view().state());
+        assertEquals(1, paused.view().failureBudget(), "the signature covers the budget");
     }
 
     @Test

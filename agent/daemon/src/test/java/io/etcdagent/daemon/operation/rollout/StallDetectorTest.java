@@ -8,7 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.testing.FakeTime;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutState;
