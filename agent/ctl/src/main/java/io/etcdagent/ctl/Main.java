@@ -21,6 +21,7 @@ import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.InstantSource;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
@@ -48,23 +49,14 @@ public final class Main {
     static final Map<String, Supplier<Object>> COMMANDS = createCommands();
 
     /** The group headings in the help text, keyed by the first command of each group. */
-    private static final Map<String, String> GROUPS = Map.of(
-            "health",
-            "Check the health",
-            "keys",
-            "Inspect the data",
-            "rolling-restart",
-            "Restart the cluster",
-            "diagnose",
-            "Recover",
-            "members",
-            "Show details",
-            "restart",
-            "Maintain",
-            "join",
-            "Change the members",
-            "db",
-            "Without an agent");
+    private static final Map<String, String> GROUPS = Map.ofEntries(
+            Map.entry("health", "Check the health"),
+            Map.entry("keys", "Inspect the data"),
+            Map.entry("rolling-restart", "Restart the cluster"),
+            Map.entry("diagnose", "Recover"),
+            Map.entry("restart", "Maintain"),
+            Map.entry("join", "Change the members"),
+            Map.entry("db", "Without an agent"));
 
     private static final int BAD_REQUEST = 400;
     private static final String ERROR_PREFIX = "etcd-agentctl: ";
@@ -105,6 +97,10 @@ public final class Main {
     private static Map<String, Supplier<Object>> createCommands() {
         Map<String, Supplier<Object>> commands = new LinkedHashMap<>();
         commands.put("health", HealthCommand::new);
+        commands.put("members", HealthCommands.MembersCommand::new);
+        commands.put("gates", GatesCommand::new);
+        commands.put("lock", LockCommands.LockCommand::new);
+        commands.put("operations", OperationCommands.OperationsCommand::new);
         commands.put("keys", DataCommands.KeysCommand::new);
         commands.put("get", DataCommands.GetCommand::new);
         commands.put("prefixes", DataCommands.PrefixesCommand::new);
@@ -118,10 +114,6 @@ public final class Main {
         commands.put("recover", OperationCommands.RecoverCommand::new);
         commands.put("rebuild", OperationCommands.RebuildCommand::new);
         commands.put("accept-rollback", AcceptRollbackCommand::new);
-        commands.put("members", HealthCommands.MembersCommand::new);
-        commands.put("gates", GatesCommand::new);
-        commands.put("lock", LockCommands.LockCommand::new);
-        commands.put("operations", OperationCommands.OperationsCommand::new);
         commands.put("restart", OperationCommands.RestartCommand::new);
         commands.put("stop", OperationCommands.StopCommand::new);
         commands.put("start", OperationCommands.StartCommand::new);
@@ -184,7 +176,7 @@ public final class Main {
                 .setParameterExceptionHandler((e, arguments) -> report(e));
     }
 
-    /** Lists the global options only in the top-level help, and groups the commands there. */
+    /** Lists the global options only in the top-level help, after the groups of commands. */
     private static void shortenHelp(CommandLine commandLine) {
         Set<String> sharedOptions = commandLine.getCommandSpec().optionsMap().keySet();
         Map<String, IHelpSectionRenderer> sections = new HashMap<>(commandLine.getHelpSectionMap());
@@ -194,6 +186,10 @@ public final class Main {
         commandLine.getSubcommands().values().forEach(command -> command.setHelpSectionMap(sections));
         commandLine.getHelpSectionMap().remove(SECTION_KEY_COMMAND_LIST_HEADING);
         commandLine.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, Main::formatCommandGroups);
+        List<String> order = new ArrayList<>(commandLine.getHelpSectionKeys());
+        order.remove(SECTION_KEY_COMMAND_LIST);
+        order.add(order.indexOf(SECTION_KEY_OPTION_LIST_HEADING), SECTION_KEY_COMMAND_LIST);
+        commandLine.getCommandSpec().usageMessage().sectionKeys(order);
     }
 
     private static String formatCommandOptions(Help help, Set<String> sharedOptions) {

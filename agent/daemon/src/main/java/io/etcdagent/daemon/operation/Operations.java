@@ -221,7 +221,7 @@ public final class Operations implements AutoCloseable {
         return tracked.view();
     }
 
-    /** Accepts a request of the guard. A reboot gets the record of a reboot lock, from the same procedure. */
+    /** Accepts a request of the guard. A reboot gets the record of a reboot lock. */
     OperationView submitForGuard(OperationRequest request, String requestedBy) throws RequestRefusedException {
         return submit(request, OperationKind.GUARD, requestedBy, Duration.ZERO, Optional.empty());
     }

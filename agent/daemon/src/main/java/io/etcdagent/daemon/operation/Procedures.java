@@ -40,12 +40,14 @@ public final class Procedures {
                 restartOverrides,
                 gates,
                 run -> new RestartOperation(run, gates, localEtcd, lifecycle, hookRunner)));
-        register(new BuiltInProcedure(
-                OperationKind.GUARD,
-                localEtcd,
-                StartGates.overridable(),
-                null,
-                run -> new GuardOperation(run, observer, lifecycle)));
+        for (OperationKind kind : List.of(OperationKind.GUARD, OperationKind.REBOOT_LOCK)) {
+            register(new BuiltInProcedure(
+                    kind,
+                    localEtcd,
+                    StartGates.overridable(),
+                    null,
+                    run -> new GuardOperation(run, observer, lifecycle)));
+        }
         register(new BuiltInProcedure(
                 OperationKind.STOP,
                 localEtcd,

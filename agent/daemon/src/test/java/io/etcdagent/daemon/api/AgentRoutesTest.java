@@ -97,6 +97,15 @@ class AgentRoutesTest {
         assertEquals(200, server.curl(HOST + "/readyz").status());
     }
 
+    @Test
+    void startOperation_rebootLock_isRejected() throws Exception {
+        Curl.Result response = server.curl("-H", JSON, "-d", "{\"kind\":\"reboot-lock\"}", HOST + "/v1/operations");
+
+        assertEquals(400, response.status());
+        assertTrue(read(response, Problem.class).detail().contains("no longer supported"));
+        assertTrue(api.startCalls.isEmpty());
+    }
+
     /** Uses "Expect: 100-continue", as curl does for large bodies. */
     @Test
     void startOperation_passesRequestAndCaller() throws Exception {

@@ -306,7 +306,7 @@ final class RepairPlannerTest {
         return switch (command) {
             case "stop", "alarms", "remove" -> intent == Intent.NONE;
             case "start" -> intent == Intent.NONE || intent == Intent.KEEP_STOPPED;
-            default -> intent != Intent.OPERATING || command.equals("status");
+            default -> intent != Intent.OPERATING || command.equals("health");
         };
     }
 
@@ -315,7 +315,7 @@ final class RepairPlannerTest {
         ClusterFixture fixture = world.fixture();
         RecoverGates.RecoverContext host = fixture.recoverContext();
         return switch (command) {
-            case "status", "members", "backup", "start" -> List.of();
+            case "health", "members", "backup", "start" -> List.of();
             case "recover" -> Gate.check(RecoverGates.GATES, host, Set.of());
             case "stop" -> Gate.check(StopGates.GATES, fixture.stopContext(), Set.of());
             case "leave" ->
