@@ -12,7 +12,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.DisruptionUnlocker;

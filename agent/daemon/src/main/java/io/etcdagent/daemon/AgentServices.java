@@ -22,7 +22,7 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;

@@ -41,7 +41,7 @@ import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.observation.cluster.NewConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;

@@ -16,10 +16,10 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFo
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Acceptance;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Loss;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Mark;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports.Report;
 import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.daemon.operation.rollout.RolloutStore.CurrentPointer;

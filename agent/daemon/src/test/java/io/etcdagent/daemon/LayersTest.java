@@ -62,6 +62,7 @@ class LayersTest {
             "decision.advice",
             "decision.assessment",
             "observation.resources",
+            "observation.rollback",
             "observation.cluster",
             "etcd.coordination",
             "etcd.settings",
@@ -138,7 +139,7 @@ class LayersTest {
     void observation_givesNoAdvice() {
         noClasses()
                 .that()
-                .resideInAPackage(packageName("observation.cluster"))
+                .resideInAnyPackage(packageName("observation.cluster"), packageName("observation.rollback"))
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(NextStep.class)

@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import io.etcdagent.daemon.observation.rollback.HighWaterRecords;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
 import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
@@ -27,7 +27,7 @@ public final class KeySpace {
                 new Section(keys.rollouts(), entry -> RolloutStore.validate(keys, entry)),
                 new Section(
                         keys.highWaterMarks(),
-                        entry -> RollbackDetector.validate(keys.highWaterMarks(), entry, time.now())),
+                        entry -> HighWaterRecords.validate(keys.highWaterMarks(), entry, time.now())),
                 new Section(keys.hostChecks(), HostChecks.FORMAT::read),
                 new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
                 new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),

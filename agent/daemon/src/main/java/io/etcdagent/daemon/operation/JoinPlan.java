@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

@@ -18,7 +18,7 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.HighWaterMark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
 import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
 import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;

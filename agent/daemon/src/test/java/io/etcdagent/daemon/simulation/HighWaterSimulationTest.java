@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;

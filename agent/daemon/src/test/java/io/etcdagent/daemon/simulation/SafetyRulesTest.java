@@ -300,17 +300,17 @@ class SafetyRulesTest {
             new Rule(
                     "lost writes make the verdict unhealthy",
                     Simulation.CLUSTER_ROLLBACK,
-                    new Mutation("observation/cluster/RollbackDetector", "checkForLostWrites(observation, list);", ""),
+                    new Mutation("observation/rollback/RollbackDetector", "checkForLostWrites(observation, list);", ""),
                     new Mutation(
-                            "observation/cluster/RollbackDetector",
+                            "observation/rollback/RollbackDetector",
                             "atStartup.isMissingEntriesOf(previousMark)",
                             "false")),
             new Rule(
                     "an accepted rollback is no longer reported",
                     Simulation.CLUSTER_ROLLBACK,
                     new Mutation(
-                            "observation/cluster/RollbackDetector",
-                            ".flatMap(this::parseAcceptance).ifPresent(this::apply);",
+                            "observation/rollback/RollbackDetector",
+                            ".ifPresent(this::apply);",
                             ";")),
             new Rule(
                     "a backup with a higher revision does not expire",

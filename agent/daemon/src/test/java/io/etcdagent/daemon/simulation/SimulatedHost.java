@@ -13,7 +13,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.observation.cluster.MemberCache;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import io.etcdagent.daemon.simulation.EtcdFiles.EtcdFile;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.etcd.client.KeyValue;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.protocol.OperationKind;
 import java.util.HashSet;

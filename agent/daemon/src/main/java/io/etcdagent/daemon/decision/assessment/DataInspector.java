@@ -9,7 +9,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.HighWaterMark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Collections;

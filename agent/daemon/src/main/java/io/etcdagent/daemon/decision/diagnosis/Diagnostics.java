@@ -10,7 +10,7 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Marks;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;

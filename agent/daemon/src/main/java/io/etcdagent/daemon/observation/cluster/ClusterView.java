@@ -103,7 +103,7 @@ public record ClusterView(
      */
     public record DataLoss(
             Map<MemberId, String> members,
-            Map<MemberId, RollbackDetector.Claim> claims,
+            Map<MemberId, HighWaterMarks.Claim> claims,
             Optional<String> cluster,
             List<String> unsupportedKeys) {
 

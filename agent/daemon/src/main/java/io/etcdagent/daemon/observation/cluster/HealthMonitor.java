@@ -377,7 +377,7 @@ public final class HealthMonitor implements AutoCloseable {
         Optional<ClusterView> routineView = full ? Optional.empty() : probe.observeRoutine();
         ClusterView view =
                 routineView.isPresent() ? routineView.get() : forDecision ? probe.observe() : probe.observeForDisplay();
-        if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= RollbackDetector.MIN_PUBLISH_DELTA) {
+        if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= HighWaterMarks.MIN_PUBLISH_DELTA) {
             busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
         }
         for (FollowUp followUp : followUps) {

@@ -76,7 +76,7 @@ public final class StateFile<T extends Record> {
     }
 
     /** Renames the file, so that the next write creates a new one. */
-    void moveAside(String suffix) {
+    public void moveAside(String suffix) {
         try {
             log.warn("Moved {} to {}", path(), file.moveAside(suffix));
         } catch (IOException e) {

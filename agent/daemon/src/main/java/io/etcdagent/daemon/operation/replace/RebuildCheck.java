@@ -22,7 +22,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.HighWaterMark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.datadir.wal.WalWrites;

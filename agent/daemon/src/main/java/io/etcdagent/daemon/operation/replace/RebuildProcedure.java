@@ -10,7 +10,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.HighWaterMark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;

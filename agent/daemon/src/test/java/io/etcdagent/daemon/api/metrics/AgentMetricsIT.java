@@ -14,7 +14,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;

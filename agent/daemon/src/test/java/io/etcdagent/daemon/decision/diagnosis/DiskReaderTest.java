@@ -14,7 +14,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Marks;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.datadir.testing.BoltFileWriter;

@@ -12,7 +12,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Marks;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.TestObserver;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.datadir.wal.LockTable;

@@ -1,6 +1,9 @@
-package io.etcdagent.daemon.observation.cluster;
+package io.etcdagent.daemon.observation.rollback;
 
-import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
+import static io.etcdagent.daemon.observation.rollback.HighWaterRecords.CALL_TIMEOUT;
+import static io.etcdagent.daemon.observation.rollback.HighWaterRecords.reportedRollback;
+import static io.etcdagent.daemon.observation.rollback.HighWaterRecords.unacceptedLostWrites;
+import io.etcdagent.daemon.observation.rollback.HighWaterRecords.Records;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.client.ClusterId;
@@ -51,6 +54,17 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
+import io.etcdagent.daemon.observation.cluster.StateFile;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 
 /**
  * Detects rolled-back disks, for example after a host was restored from an old image.
@@ -78,7 +92,7 @@ import org.slf4j.LoggerFactory;
  * <p><b>Newer agents.</b> If a record has unknown fields, its known fields are still evaluated. The record is neither
  * overwritten nor deleted, and this agent refuses to stop members while the record exists.
  *
- * <p><b>Limitations.</b> The following are not detected: the loss of only the last {@value #MIN_PUBLISH_DELTA} entries,
+ * <p><b>Limitations.</b> The following are not detected: the loss of only the last {@value HighWaterMarks#MIN_PUBLISH_DELTA} entries,
  * or of writes from the last three intervals (the last minute if the agent's file was lost too); a rollback when etcd's
  * startup log is missing or omits info messages; and lost writes once the cluster has written more entries than it
  * lost.
@@ -86,277 +100,6 @@ import org.slf4j.LoggerFactory;
 public final class RollbackDetector implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
-
-    /**
-     * The minimum log growth before a new mark is published. Publishing a mark grows the log, so it would otherwise
-     * trigger another update.
-     */
-    static final long MIN_PUBLISH_DELTA = 64;
-
-    private static final Duration PUBLISH_INTERVAL = Duration.ofMinutes(1);
-
-    /** Timeout of a call to a specific member. */
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
-
-    /** Timeout of a request that may fail over between members. */
-    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
-
-    /**
-     * The number of log lines to search. Raft logs its state early during startup and the log is read from the end, so
-     * the limit must exceed the number of lines that etcd writes before the agent reads the log.
-     */
-    private static final int MAX_LOG_LINES = 2000;
-
-    /**
-     * How far the generation of an acceptance may be ahead of the local clock. Without a limit, a forged acceptance
-     * could use the maximum generation and block all later acceptances.
-     */
-    private static final Duration MAX_GENERATION_LEAD = Duration.ofDays(10 * 365);
-
-    private static final String ACCEPTANCE_NAME = "accepted";
-
-    /**
-     * A log position known to be durable. Neither the term nor the index can decrease, because committed entries are
-     * never truncated (Raft, section 5.4), so marks are merged component-wise. Both numbers are unsigned.
-     *
-     * @param observedAt when the mark last advanced, in ISO 8601 (UTC, seconds), or empty for {@link #NONE}
-     */
-    @Json
-    public record Mark(long term, long index, String observedAt) {
-
-        static final Mark NONE = new Mark(0, 0, "");
-
-        private static Mark of(MemberStatus status, Instant observedAt) {
-            return new Mark(status.raftTerm(), status.raftIndex(), formatTime(observedAt));
-        }
-
-        Mark merge(Mark other) {
-            return isMissingEntriesOf(other)
-                    ? new Mark(
-                            max(term, other.term),
-                            max(index, other.index),
-                            observedAt.compareTo(other.observedAt) > 0 ? observedAt : other.observedAt)
-                    : this;
-        }
-
-        /** Returns whether this mark has a lower term or index than the other. */
-        public boolean isMissingEntriesOf(Mark other) {
-            return Long.compareUnsigned(term, other.term) < 0 || isBehind(other);
-        }
-
-        /**
-         * Compares only the index. A member reports the term of its last applied entry, which is 0 right after startup.
-         */
-        private boolean isBehind(Mark other) {
-            return Long.compareUnsigned(index, other.index) < 0;
-        }
-
-        private String describe() {
-            return "term " + Long.toUnsignedString(term) + ", index " + Long.toUnsignedString(index);
-        }
-
-        private static long max(long a, long b) {
-            return Long.compareUnsigned(a, b) >= 0 ? a : b;
-        }
-    }
-
-    /**
-     * A log position that a member has reached according to a record in etcd, which any client can write.
-     *
-     * @param key the key of the record
-     */
-    public record Claim(Mark mark, String key) {}
-
-    /**
-     * The positions that the members have reached.
-     *
-     * @param observed the mark of the local member, if this agent has observed one. It is available without a quorum
-     * @param published the marks in the agents' records
-     */
-    public record Marks(Map<MemberId, Mark> observed, Map<MemberId, Claim> published) {
-
-        public static final Marks NONE = new Marks(Map.of(), Map.of());
-
-        /** Returns the highest mark of each member, regardless of its source. */
-        public Map<MemberId, Mark> merged() {
-            Map<MemberId, Mark> merged = new HashMap<>(observed);
-            published.forEach((id, claim) -> merged.merge(id, claim.mark(), Mark::merge));
-            return merged;
-        }
-    }
-
-    /** The highest log position that a cluster is known to have reached. */
-    public record HighWaterMark(long term, long index) {
-
-        public static final HighWaterMark NONE = new HighWaterMark(0, 0);
-    }
-
-    /**
-     * Evidence of lost data. It is kept even after the member or cluster catches up, because catching up restores
-     * neither lost writes nor a lost vote.
-     *
-     * @param memberId the member on which the loss was detected, in hexadecimal
-     * @param expected the position that was durable
-     * @param actual the position that was found
-     * @param detectedOn the host whose agent detected the loss
-     * @param claimedIn the key that a claim depends on, or null for a finding of this agent. Always null in etcd
-     */
-    @Json
-    public record Loss(
-            String memberId,
-            String memberName,
-            Mark expected,
-            Mark actual,
-            String detectedOn,
-            @Nullable String claimedIn) {
-
-        private Loss withClaimedIn(@Nullable String key) {
-            return new Loss(memberId, memberName, expected, actual, detectedOn, key);
-        }
-
-        private boolean isClaim() {
-            return claimedIn != null;
-        }
-
-        private boolean isValid() {
-            return FieldRules.isHexId(memberId)
-                    && Stream.of(memberName, detectedOn, expected.observedAt(), actual.observedAt())
-                            .allMatch(FieldRules::isLine)
-                    && actual.isMissingEntriesOf(expected);
-        }
-
-        private String describeSource() {
-            return isClaim() ? ", according to the key " + claimedIn : "";
-        }
-
-        private String describeMemberLoss() {
-            return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + actual.describe()
-                    + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
-                    + expected.observedAt() + ")" + describeSource();
-        }
-
-        private String describeClusterLoss() {
-            return "The cluster has lost acknowledged writes: it had reached " + expected.describe() + " ("
-                    + expected.observedAt()
-                    + "), but a quorum read on " + detectedOn + " returned " + actual.describe() + " ("
-                    + actual.observedAt()
-                    + ")" + describeSource()
-                    + ". Restarts are blocked. The writes may still exist in backups or on stopped members.";
-        }
-    }
-
-    /**
-     * An operator's decision to continue with the current data. It invalidates earlier marks and findings, and is
-     * stored in etcd under {@link #acceptanceKey}.
-     *
-     * @param generation increases with each acceptance, so that an old acceptance restored from a snapshot has no
-     *     effect
-     * @param previousClusterId the accepting agent's previous cluster, since a restore may change the cluster ID
-     * @param members the members whose data was accepted
-     */
-    @Json
-    public record Acceptance(
-            long generation,
-            String clusterId,
-            String previousClusterId,
-            List<String> members,
-            String acceptedBy,
-            String reason) {}
-
-    /**
-     * An agent's state, stored in {@code high-water.json} and published in etcd under {@code
-     * <prefix>/high-water/<member id>}. The file is UTF-8 JSON and is replaced atomically. External tools may read it
-     * while neither etcd nor the agent is running, and must reject an unknown {@code version}. Numbers are decimal,
-     * unsigned and 64-bit, and IDs are hexadecimal.
-     *
-     * <p>To check the data before etcd starts: if the data directory belongs to {@code clusterId} and {@code memberId},
-     * the last WAL entry must have at least the {@code term} and {@code index} of {@code localMark}. Otherwise synced
-     * and committed entries were lost.
-     *
-     * @param clusterId the cluster's ID, used to detect stale records that were restored from a backup of another
-     *     cluster
-     * @param memberId the local member, or null if it is unknown
-     * @param invocationId the latest etcd invocation whose startup was compared with {@code localMark}
-     * @param localMark the local member's mark, up to and including that invocation
-     * @param clusterMark the highest mark that this agent has observed on any member
-     * @param lostWrites null unless the cluster has lost acknowledged writes
-     * @param acceptance the latest acceptance that this agent has applied, if any
-     */
-    @Json
-    public record PersistedState(
-            String clusterId,
-            @Nullable String memberId,
-            @Nullable String invocationId,
-            Mark localMark,
-            Mark clusterMark,
-            List<Loss> rollbacks,
-            @Nullable Loss lostWrites,
-            @Nullable Acceptance acceptance) {
-
-        private static final PersistedState EMPTY =
-                new PersistedState("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
-
-        private void validate(String name, Instant now) throws FieldRules.InvalidFieldException {
-            require("clusterId", FieldRules.isHexId(clusterId));
-            require("memberId", FieldRules.isHexId(name) && name.equals(memberId));
-            require("invocationId", FieldRules.isLine(invocationId));
-            require("localMark", FieldRules.isLine(localMark.observedAt()));
-            require("rollbacks", rollbacks.stream().allMatch(Loss::isValid));
-            require("lostWrites", lostWrites == null || lostWrites.isValid());
-            require("acceptance", acceptance == null || isValidGeneration(acceptance.generation(), now));
-        }
-    }
-
-    /**
-     * The on-disk state that Raft logs at startup, before contacting other members. etcd 3.3 to 3.7 log it at info
-     * level with either logger (raft, {@code newRaft}):
-     * <pre>
-     * newRaft 8211f1d0f64f3269 [peers: [], term: 5, commit: 1203, applied: 1000, lastindex: 1210, lastterm: 5]
-     * </pre>
-     *
-     * <p>The commit index in this line may be lower than the one reported before a crash, because a change to the
-     * commit index alone does not trigger an fsync. The last index cannot be lower, because entries are synced before
-     * the member proceeds.
-     */
-    record RaftStart(MemberId memberId, long lastTerm, long lastIndex) {
-
-        /** With the text logger of etcd 3.4, the Raft library writes its own prefix. */
-        private static final Pattern LINE = Pattern.compile(
-                "(?:raft[\\d/]+ [\\d:]+ INFO: )?newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
-                        + " commit: \\d+, applied: \\d+, lastindex: (\\d{1,20}), lastterm: (\\d{1,20})]");
-
-        private Mark toMark(String observedAt) {
-            return new Mark(lastTerm, lastIndex, observedAt);
-        }
-
-        /**
-         * Parses the startup line among the last {@link #MAX_LOG_LINES} lines of one invocation. A client can forge
-         * whole lines of the text logger, but only after startup, so only the first match in a complete log is used.
-         */
-        static Optional<RaftStart> find(List<String> lines) {
-            if (lines.size() >= MAX_LOG_LINES) {
-                return Optional.empty();
-            }
-            return LogLine.dropContinuations(lines).stream()
-                    .map(line -> parse(LogLine.parse(line.replace('\t', ' '))))
-                    .flatMap(Optional::stream)
-                    .findFirst();
-        }
-
-        private static Optional<RaftStart> parse(LogLine line) {
-            Matcher matcher = LINE.matcher(line.message());
-            try {
-                return matcher.matches()
-                        ? Optional.of(new RaftStart(
-                                MemberId.parse(matcher.group(1)),
-                                Long.parseUnsignedLong(matcher.group(3)),
-                                Long.parseUnsignedLong(matcher.group(2))))
-                        : Optional.empty();
-            } catch (NumberFormatException e) {
-                return Optional.empty();
-            }
-        }
-    }
 
     /**
      * The startup of a local etcd invocation.
@@ -371,7 +114,7 @@ public final class RollbackDetector implements AutoCloseable {
     private final EtcdUnit unit;
     private final Predicate<Member> isUnexpectedMember;
     private final EtcdConnections connections;
-    private final String keyPrefix;
+    private final HighWaterRecords store;
     private final String host;
     private final Time time;
     private final DedupLogger syncLog = new DedupLogger(log);
@@ -398,7 +141,6 @@ public final class RollbackDetector implements AutoCloseable {
     private @Nullable Startup startup;
     private boolean switching;
     private PersistedState savedState;
-    private Deadline nextPublish;
 
     /** A snapshot of the guarded fields, for lock-free reads. */
     private volatile PersistedState state;
@@ -429,15 +171,14 @@ public final class RollbackDetector implements AutoCloseable {
             String keyPrefix,
             String host,
             Time time) {
-        this.file = new StateFile<>(stateDirectory.resolve("high-water.json"), PersistedState.class);
+        this.file = HighWaterMarks.stateFile(stateDirectory);
         this.unit = unit;
         this.isUnexpectedMember = isUnexpectedMember;
         this.connections = connections;
-        this.keyPrefix = keyPrefix;
+        this.store = new HighWaterRecords(connections, keyPrefix, time);
         this.host = host;
         this.time = time;
         this.mutex = time.mutex();
-        this.nextPublish = time.after(Duration.ZERO);
         this.state = file.read(this::restore).orElse(PersistedState.EMPTY);
         this.savedState = state;
         this.marks = withLocalMark(Map.of());
@@ -460,7 +201,12 @@ public final class RollbackDetector implements AutoCloseable {
 
     /** Returns the etcd key of the latest {@link Acceptance}. */
     public String acceptanceKey() {
-        return keyPrefix + ACCEPTANCE_NAME;
+        return store.acceptanceKey();
+    }
+
+    /** Parses an acceptance, returning empty if it is invalid. */
+    public Optional<Acceptance> parseAcceptance(KeyValue entry) {
+        return store.parseAcceptance(entry);
     }
 
     /**
@@ -472,11 +218,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     private long acceptedGeneration() {
-        return generation(state);
-    }
-
-    private static long generation(PersistedState record) {
-        return record.acceptance() == null ? 0 : record.acceptance().generation();
+        return state.generation();
     }
 
     /**
@@ -526,52 +268,10 @@ public final class RollbackDetector implements AutoCloseable {
         String successorId = successor.members().clusterId().hex();
         String currentId =
                 view.clusterMismatch().orElseThrow().expectedCluster().hex();
-        return readAcceptance(successor.endpoint())
+        return store.readAcceptance(successor.endpoint())
                 .filter(stored -> stored.clusterId().equals(successorId)
                         && stored.previousClusterId().equals(currentId))
                 .map(stored -> successor.members());
-    }
-
-    private Optional<Acceptance> readAcceptance(URI endpoint) {
-        try {
-            return connections.get(endpoint).get(acceptanceKey(), CALL_TIMEOUT).flatMap(this::parseAcceptance);
-        } catch (EtcdException e) {
-            log.debug("Cannot read {}: {}", acceptanceKey(), e.getMessage());
-            return Optional.empty();
-        }
-    }
-
-    /** Parses an acceptance, returning empty if it is invalid. */
-    public Optional<Acceptance> parseAcceptance(KeyValue entry) {
-        return acceptanceFormat(time.now()).tryRead(entry);
-    }
-
-    private static boolean isValidGeneration(long generation, Instant now) {
-        return generation > 0 && generation <= now.plus(MAX_GENERATION_LEAD).toEpochMilli();
-    }
-
-    private static ValueFormat<PersistedState> recordFormat(Instant now) {
-        return ValueFormat.strict(PersistedState.class, (value, name) -> value.validate(name, now));
-    }
-
-    private static ValueFormat<Acceptance> acceptanceFormat(Instant now) {
-        return ValueFormat.strict(Acceptance.class, (value, name) -> {
-            require("generation", isValidGeneration(value.generation(), now));
-            require("clusterId", FieldRules.isHexId(value.clusterId()));
-            require("previousClusterId", FieldRules.isHexId(value.previousClusterId()));
-            require("members", value.members().stream().allMatch(FieldRules::isHexId));
-            require("acceptedBy", FieldRules.isLine(value.acceptedBy()));
-            require("reason", FieldRules.isReason(value.reason()));
-        });
-    }
-
-    /** Throws if a key under the prefix of the high-water records is invalid. */
-    public static void validate(String keyPrefix, KeyValue entry, Instant now) throws UnsupportedFormatException {
-        if (entry.key().equals(keyPrefix + ACCEPTANCE_NAME)) {
-            acceptanceFormat(now).read(entry);
-        } else {
-            recordFormat(now).read(entry);
-        }
     }
 
     /**
@@ -587,7 +287,7 @@ public final class RollbackDetector implements AutoCloseable {
             return view;
         }
         MemberList list = view.members().orElseThrow();
-        Optional<Acceptance> stored = readAcceptance(view.servingEndpoints().get(0))
+        Optional<Acceptance> stored = store.readAcceptance(view.servingEndpoints().get(0))
                 .filter(candidate -> candidate.generation() > acceptedGeneration());
         if (stored.isPresent() || (behind && !isLocalFinding(state.lostWrites()))) {
             mutex.run(() -> {
@@ -643,7 +343,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     private Optional<RaftStart> readRaftStart(String currentInvocation) {
         try {
-            return RaftStart.find(unit.invocationLog(currentInvocation, MAX_LOG_LINES));
+            return RaftStart.find(unit.invocationLog(currentInvocation, RaftStart.MAX_LOG_LINES));
         } catch (UnitException e) {
             log.debug("Cannot read the startup log of {}: {}", unit.name(), e.getMessage());
             return Optional.empty();
@@ -678,23 +378,22 @@ public final class RollbackDetector implements AutoCloseable {
                 other.servingEndpoints().stream().map(connections::get).toList();
         List<KeyValue> entries;
         try {
-            entries = readEntries(list, new EtcdFailover(() -> voters, CALL_TIMEOUT, time::nanos));
+            entries = store.readEntries(essentialKeys(list.members()), new EtcdFailover(() -> voters, CALL_TIMEOUT, time::nanos));
         } catch (EtcdException e) {
             log.debug("Cannot read the high-water marks of another cluster: {}", e.getMessage());
             return DataLoss.NONE;
         }
-        Acceptance accepted = findEntry(entries, acceptanceKey())
-                .flatMap(this::parseAcceptance)
+        Acceptance accepted = store.findAcceptance(entries)
                 .filter(stored -> stored.clusterId().equals(list.clusterId().hex()))
                 .orElse(null);
-        Records records = parseRecords(entries, list, accepted);
+        Records records = store.parseRecords(entries, list, accepted);
         List<Loss> rolledBack = new ArrayList<>();
         List<Loss> lost = new ArrayList<>();
         records.current().forEach((id, record) -> {
             reportedRollback(id, record)
                     .filter(loss -> list.find(id).isPresent())
-                    .ifPresent(loss -> rolledBack.add(loss.withClaimedIn(key(id))));
-            unacceptedLostWrites(record, accepted).ifPresent(loss -> lost.add(loss.withClaimedIn(key(id))));
+                    .ifPresent(loss -> rolledBack.add(loss.withClaimedIn(store.key(id))));
+            unacceptedLostWrites(record, accepted).ifPresent(loss -> lost.add(loss.withClaimedIn(store.key(id))));
         });
         return describe(rolledBack, lost.stream().findFirst(), records.unsupportedKeys());
     }
@@ -866,7 +565,7 @@ public final class RollbackDetector implements AutoCloseable {
         try {
             return new Startup(
                     currentInvocation,
-                    RaftStart.find(unit.invocationLog(currentInvocation, MAX_LOG_LINES)),
+                    RaftStart.find(unit.invocationLog(currentInvocation, RaftStart.MAX_LOG_LINES)),
                     logComplete);
         } catch (UnitException e) {
             log.debug("Cannot read the startup log of {}: {}", unit.name(), e.getMessage());
@@ -921,7 +620,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     private Optional<Loss> findRollback(RaftStart raftStart, Mark previousMark) {
         MemberId id = raftStart.memberId();
-        Mark atStartup = raftStart.toMark(formatTime(time.now()));
+        Mark atStartup = raftStart.toMark(HighWaterMarks.formatTime(time.now()));
         return atStartup.isMissingEntriesOf(previousMark)
                 ? Optional.of(new Loss(id.hex(), memberName(id), previousMark, atStartup, host, null))
                 : Optional.empty();
@@ -1005,121 +704,39 @@ public final class RollbackDetector implements AutoCloseable {
      */
     private Optional<String> syncWithEtcd(HealthObservation observation, MemberList list, EtcdFailover etcd) {
         try {
-            List<KeyValue> entries = readEntries(list, etcd);
+            List<KeyValue> entries = store.readEntries(essentialKeys(list.members()), etcd);
             // Apply the acceptance first, because it determines which records are still valid.
-            findEntry(entries, acceptanceKey()).flatMap(this::parseAcceptance).ifPresent(this::apply);
-            Records parsed = parseRecords(entries, list, acceptance);
+            store.findAcceptance(entries).ifPresent(this::apply);
+            Records parsed = store.parseRecords(entries, list, acceptance);
             unsupportedKeys = parsed.unsupportedKeys();
             Map<MemberId, PersistedState> records = parsed.current();
             publishedGeneration = records.values().stream()
-                    .mapToLong(RollbackDetector::generation)
+                    .mapToLong(PersistedState::generation)
                     .max()
                     .orElse(0);
             replaceClaims(records, list);
             if (localId != null) {
-                Optional<KeyValue> localEntry = findEntry(entries, key(localId));
-                // An invalid record is not overwritten, because a newer agent may have written it.
-                if (localEntry.isEmpty()
-                        || recordFormat(time.now()).tryRead(localEntry.get()).isPresent()) {
-                    publish(localId, records.getOrDefault(localId, PersistedState.EMPTY), localEntry, etcd);
-                }
+                PersistedState published = records.getOrDefault(localId, PersistedState.EMPTY);
+                store.publish(localId, localRecord(localId, published), published, entries, etcd);
             }
             for (KeyValue entry : parsed.obsolete()) {
                 if (!unsupportedKeys.contains(entry.key())) {
-                    deleteRecord(entry, observation, etcd);
+                    HighWaterRecords.deleteRecord(entry, observation, etcd);
                 }
             }
             return Optional.empty();
         } catch (EtcdException e) {
             marks = withLocalMark(Map.of());
-            return Optional.of("Cannot synchronize the high-water marks under " + keyPrefix + ": " + e.getMessage());
+            return Optional.of("Cannot synchronize the high-water marks under " + store.keyPrefix() + ": " + e.getMessage());
         }
-    }
-
-    /**
-     * The agents' records in one cluster.
-     *
-     * @param obsolete the records of members that are no longer listed
-     * @param unsupportedKeys the records that a newer agent may have written
-     */
-    private record Records(
-            Map<MemberId, PersistedState> current, List<KeyValue> obsolete, List<String> unsupportedKeys) {}
-
-    private Records parseRecords(List<KeyValue> entries, MemberList list, @Nullable Acceptance accepted) {
-        ValueFormat<PersistedState> format = recordFormat(time.now());
-        Records records = new Records(new TreeMap<>(), new ArrayList<>(), new ArrayList<>());
-        for (KeyValue entry : entries) {
-            String name = entry.key().substring(keyPrefix.length());
-            if (!FieldRules.isHexId(name)) {
-                continue;
-            }
-            if (format.isPossiblyNewer(entry)) {
-                records.unsupportedKeys().add(entry.key());
-            }
-            PersistedState record =
-                    format.ignoringUnknownFields().tryRead(entry).orElse(null);
-            if (record == null) {
-                continue;
-            }
-            MemberId id = MemberId.parse(name);
-            boolean current = record.clusterId().equals(list.clusterId().hex())
-                    && !(accepted != null && accepted.members().contains(id.hex()) && predates(record, accepted));
-            // The record of a removed member may be the only evidence of lost writes.
-            if (list.find(id).isEmpty()
-                    && !(current && unacceptedLostWrites(record, accepted).isPresent())) {
-                records.obsolete().add(entry);
-            } else if (current) {
-                records.current().put(id, record);
-            }
-        }
-        return records;
-    }
-
-    /** Reads all keys under the prefix, or only the {@link #essentialKeys} if the response is too large. */
-    private List<KeyValue> readEntries(MemberList list, EtcdFailover etcd) throws EtcdException {
-        try {
-            return etcd.list(keyPrefix, REQUEST_TIMEOUT);
-        } catch (EtcdException e) {
-            if (e.kind() != EtcdException.Kind.TOO_LARGE) {
-                throw e;
-            }
-        }
-        List<KeyValue> entries = new ArrayList<>();
-        for (String key : essentialKeys(list.members())) {
-            etcd.get(key, REQUEST_TIMEOUT).ifPresent(entries::add);
-        }
-        return entries;
     }
 
     /** Returns the keys that may hold the only evidence of a loss, plus the acceptance key. Thread-safe. */
     public Set<String> essentialKeys(List<Member> members) {
         Set<String> keys = new TreeSet<>(List.of(acceptanceKey()));
-        members.forEach(member -> keys.add(key(member.id())));
+        members.forEach(member -> keys.add(store.key(member.id())));
         Optional.ofNullable(state.lostWrites()).map(Loss::claimedIn).ifPresent(keys::add);
         return keys;
-    }
-
-    private static Optional<KeyValue> findEntry(List<KeyValue> entries, String key) {
-        return entries.stream().filter(entry -> entry.key().equals(key)).findFirst();
-    }
-
-    private String key(MemberId id) {
-        return keyPrefix + id.hex();
-    }
-
-    /**
-     * Deletes the record of a replaced member. Requires a confirmed member list, because if the member still exists,
-     * its agent would recreate the record.
-     */
-    private static void deleteRecord(KeyValue entry, HealthObservation observation, EtcdFailover etcd)
-            throws EtcdException {
-        if (!observation.cluster().isListStale()) {
-            etcd.commit(
-                    Transaction.begin()
-                            .ifModifiedAt(entry.key(), entry.modRevision())
-                            .delete(entry.key()),
-                    REQUEST_TIMEOUT);
-        }
     }
 
     private void replaceClaims(Map<MemberId, PersistedState> records, MemberList list) {
@@ -1132,17 +749,17 @@ public final class RollbackDetector implements AutoCloseable {
         records.forEach((id, record) -> {
             if (lostWrites == null) {
                 lostWrites = unacceptedLostWrites(record, acceptance)
-                        .map(loss -> loss.withClaimedIn(key(id)))
+                        .map(loss -> loss.withClaimedIn(store.key(id)))
                         .orElse(null);
             }
             if (list.find(id).isPresent()) {
-                publishedMarks.put(id, new Claim(record.localMark(), key(id)));
+                publishedMarks.put(id, new Claim(record.localMark(), store.key(id)));
                 // A claim derived from the published mark must survive an etcd restart, even if it has not been
                 // published yet.
                 Optional.ofNullable(previous.get(id))
                         .filter(loss -> id.equals(localId) && loss.expected().equals(record.localMark()))
                         .or(() -> claimedRollback(id, record))
-                        .ifPresent(loss -> rollbacks.putIfAbsent(id, loss.withClaimedIn(key(id))));
+                        .ifPresent(loss -> rollbacks.putIfAbsent(id, loss.withClaimedIn(store.key(id))));
             }
         });
         marks = withLocalMark(publishedMarks);
@@ -1164,34 +781,19 @@ public final class RollbackDetector implements AutoCloseable {
                         .flatMap(start -> findRollback(start, record.localMark())));
     }
 
-    private static Optional<Loss> reportedRollback(MemberId id, PersistedState record) {
-        return record.rollbacks().stream()
-                .filter(loss -> loss.memberId().equals(id.hex()))
-                .findFirst();
-    }
-
-    private static Optional<Loss> unacceptedLostWrites(PersistedState record, @Nullable Acceptance accepted) {
-        return predates(record, accepted) ? Optional.empty() : Optional.ofNullable(record.lostWrites());
-    }
-
-    private static boolean predates(PersistedState record, @Nullable Acceptance accepted) {
-        return accepted != null && generation(record) < accepted.generation();
-    }
-
     /** Returns whether the latest invocation has been checked for a rollback. */
     private boolean isStartupChecked() {
         return startup != null && startup.invocationId().equals(invocationId);
     }
 
     /**
-     * Publishes new findings immediately and an advanced mark periodically. The local mark is published only after the
+     * Returns the record to publish for the local member. The local mark is published only after the
      * startup was checked against the mark already in etcd. The claims in the local record are carried over, because
      * they may be this agent's own findings from before its disk was rolled back. Claims from other records are not
      * republished, so that they are dropped when their key is deleted.
      */
-    private void publish(MemberId id, PersistedState published, Optional<KeyValue> localEntry, EtcdFailover etcd)
-            throws EtcdException {
-        PersistedState current = new PersistedState(
+    private PersistedState localRecord(MemberId id, PersistedState published) {
+        return new PersistedState(
                 clusterId,
                 id.hex(),
                 isStartupChecked() ? invocationId : published.invocationId(),
@@ -1204,20 +806,6 @@ public final class RollbackDetector implements AutoCloseable {
                         ? lostWrites
                         : unacceptedLostWrites(published, acceptance).orElse(null),
                 acceptance);
-        boolean findingsChanged = !current.rollbacks().equals(published.rollbacks())
-                || !Objects.equals(current.lostWrites(), published.lostWrites())
-                || generation(current) > generation(published);
-        boolean markAdvanced = !Objects.equals(current.invocationId(), published.invocationId())
-                || current.localMark().term() != published.localMark().term()
-                || current.localMark().index() - published.localMark().index() >= MIN_PUBLISH_DELTA;
-        if (!findingsChanged && !(markAdvanced && nextPublish.isExpired())) {
-            return;
-        }
-        nextPublish = time.after(PUBLISH_INTERVAL);
-        Transaction guard = Transaction.begin()
-                .ifModifiedAt(key(id), localEntry.map(KeyValue::modRevision).orElse(0L));
-        // On a conflict, the next check retries with the new record.
-        etcd.commit(guard.put(key(id), VersionedJson.write(current)), REQUEST_TIMEOUT);
     }
 
     private PersistedState snapshot() {
@@ -1239,10 +827,6 @@ public final class RollbackDetector implements AutoCloseable {
         if (!current.equals(savedState) && file.write(current, "After a restart, the agent may miss a rollback.")) {
             savedState = current;
         }
-    }
-
-    private static String formatTime(Instant time) {
-        return time.truncatedTo(ChronoUnit.SECONDS).toString();
     }
 
     @Override

@@ -1,5 +1,8 @@
-package io.etcdagent.daemon.observation.cluster;
+package io.etcdagent.daemon.observation.rollback;
 
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.StateFile;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -11,7 +14,6 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.RaftStart;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;

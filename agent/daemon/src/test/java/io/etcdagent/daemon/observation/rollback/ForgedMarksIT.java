@@ -1,11 +1,13 @@
-package io.etcdagent.daemon.observation.cluster;
+package io.etcdagent.daemon.observation.rollback;
 
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.RollbackDetectorFixture;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;

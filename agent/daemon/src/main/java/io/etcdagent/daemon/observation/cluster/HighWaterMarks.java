@@ -1,0 +1,260 @@
+package io.etcdagent.daemon.observation.cluster;
+
+import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
+import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.etcd.coordination.ValueFormat;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.DedupLogger;
+import io.etcdagent.daemon.host.time.Loop;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The high-water marks, the findings derived from them, and the state file in which an agent keeps both. */
+public final class HighWaterMarks {
+
+    /**
+     * The minimum log growth before a new mark is published. Publishing a mark grows the log, so it would otherwise
+     * trigger another update.
+     */
+    public static final long MIN_PUBLISH_DELTA = 64;
+
+    private HighWaterMarks() {}
+
+    /**
+     * A log position known to be durable. Neither the term nor the index can decrease, because committed entries are
+     * never truncated (Raft, section 5.4), so marks are merged component-wise. Both numbers are unsigned.
+     *
+     * @param observedAt when the mark last advanced, in ISO 8601 (UTC, seconds), or empty for {@link #NONE}
+     */
+    @Json
+    public record Mark(long term, long index, String observedAt) {
+
+        public static final Mark NONE = new Mark(0, 0, "");
+
+        public static Mark of(MemberStatus status, Instant observedAt) {
+            return new Mark(status.raftTerm(), status.raftIndex(), formatTime(observedAt));
+        }
+
+        public Mark merge(Mark other) {
+            return isMissingEntriesOf(other)
+                    ? new Mark(
+                            max(term, other.term),
+                            max(index, other.index),
+                            observedAt.compareTo(other.observedAt) > 0 ? observedAt : other.observedAt)
+                    : this;
+        }
+
+        /** Returns whether this mark has a lower term or index than the other. */
+        public boolean isMissingEntriesOf(Mark other) {
+            return Long.compareUnsigned(term, other.term) < 0 || isBehind(other);
+        }
+
+        /**
+         * Compares only the index. A member reports the term of its last applied entry, which is 0 right after startup.
+         */
+        public boolean isBehind(Mark other) {
+            return Long.compareUnsigned(index, other.index) < 0;
+        }
+
+        private String describe() {
+            return "term " + Long.toUnsignedString(term) + ", index " + Long.toUnsignedString(index);
+        }
+
+        private static long max(long a, long b) {
+            return Long.compareUnsigned(a, b) >= 0 ? a : b;
+        }
+    }
+
+    /**
+     * A log position that a member has reached according to a record in etcd, which any client can write.
+     *
+     * @param key the key of the record
+     */
+    public record Claim(Mark mark, String key) {}
+
+    /**
+     * The positions that the members have reached.
+     *
+     * @param observed the mark of the local member, if this agent has observed one. It is available without a quorum
+     * @param published the marks in the agents' records
+     */
+    public record Marks(Map<MemberId, Mark> observed, Map<MemberId, Claim> published) {
+
+        public static final Marks NONE = new Marks(Map.of(), Map.of());
+
+        /** Returns the highest mark of each member, regardless of its source. */
+        public Map<MemberId, Mark> merged() {
+            Map<MemberId, Mark> merged = new HashMap<>(observed);
+            published.forEach((id, claim) -> merged.merge(id, claim.mark(), Mark::merge));
+            return merged;
+        }
+    }
+
+    /** The highest log position that a cluster is known to have reached. */
+    public record HighWaterMark(long term, long index) {
+
+        public static final HighWaterMark NONE = new HighWaterMark(0, 0);
+    }
+
+    /**
+     * Evidence of lost data. It is kept even after the member or cluster catches up, because catching up restores
+     * neither lost writes nor a lost vote.
+     *
+     * @param memberId the member on which the loss was detected, in hexadecimal
+     * @param expected the position that was durable
+     * @param actual the position that was found
+     * @param detectedOn the host whose agent detected the loss
+     * @param claimedIn the key that a claim depends on, or null for a finding of this agent. Always null in etcd
+     */
+    @Json
+    public record Loss(
+            String memberId,
+            String memberName,
+            Mark expected,
+            Mark actual,
+            String detectedOn,
+            @Nullable String claimedIn) {
+
+        public Loss withClaimedIn(@Nullable String key) {
+            return new Loss(memberId, memberName, expected, actual, detectedOn, key);
+        }
+
+        public boolean isClaim() {
+            return claimedIn != null;
+        }
+
+        public boolean isValid() {
+            return FieldRules.isHexId(memberId)
+                    && Stream.of(memberName, detectedOn, expected.observedAt(), actual.observedAt())
+                            .allMatch(FieldRules::isLine)
+                    && actual.isMissingEntriesOf(expected);
+        }
+
+        private String describeSource() {
+            return isClaim() ? ", according to the key " + claimedIn : "";
+        }
+
+        public String describeMemberLoss() {
+            return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + actual.describe()
+                    + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
+                    + expected.observedAt() + ")" + describeSource();
+        }
+
+        public String describeClusterLoss() {
+            return "The cluster has lost acknowledged writes: it had reached " + expected.describe() + " ("
+                    + expected.observedAt()
+                    + "), but a quorum read on " + detectedOn + " returned " + actual.describe() + " ("
+                    + actual.observedAt()
+                    + ")" + describeSource()
+                    + ". Restarts are blocked. The writes may still exist in backups or on stopped members.";
+        }
+    }
+
+    /**
+     * An operator's decision to continue with the current data. It invalidates earlier marks and findings, and is
+     * stored in etcd under {@code <prefix>/high-water/accepted}.
+     *
+     * @param generation increases with each acceptance, so that an old acceptance restored from a snapshot has no
+     *     effect
+     * @param previousClusterId the accepting agent's previous cluster, since a restore may change the cluster ID
+     * @param members the members whose data was accepted
+     */
+    @Json
+    public record Acceptance(
+            long generation,
+            String clusterId,
+            String previousClusterId,
+            List<String> members,
+            String acceptedBy,
+            String reason) {}
+
+    /**
+     * An agent's state, stored in {@code high-water.json} and published in etcd under {@code
+     * <prefix>/high-water/<member id>}. The file is UTF-8 JSON and is replaced atomically. External tools may read it
+     * while neither etcd nor the agent is running, and must reject an unknown {@code version}. Numbers are decimal,
+     * unsigned and 64-bit, and IDs are hexadecimal.
+     *
+     * <p>To check the data before etcd starts: if the data directory belongs to {@code clusterId} and {@code memberId},
+     * the last WAL entry must have at least the {@code term} and {@code index} of {@code localMark}. Otherwise synced
+     * and committed entries were lost.
+     *
+     * @param clusterId the cluster's ID, used to detect stale records that were restored from a backup of another
+     *     cluster
+     * @param memberId the local member, or null if it is unknown
+     * @param invocationId the latest etcd invocation whose startup was compared with {@code localMark}
+     * @param localMark the local member's mark, up to and including that invocation
+     * @param clusterMark the highest mark that this agent has observed on any member
+     * @param lostWrites null unless the cluster has lost acknowledged writes
+     * @param acceptance the latest acceptance that this agent has applied, if any
+     */
+    @Json
+    public record PersistedState(
+            String clusterId,
+            @Nullable String memberId,
+            @Nullable String invocationId,
+            Mark localMark,
+            Mark clusterMark,
+            List<Loss> rollbacks,
+            @Nullable Loss lostWrites,
+            @Nullable Acceptance acceptance) {
+
+        public static final PersistedState EMPTY =
+                new PersistedState("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
+
+        /** Returns the generation of the acceptance, or 0 if there is none. */
+        public long generation() {
+            return acceptance == null ? 0 : acceptance.generation();
+        }
+    }
+
+    public static StateFile<PersistedState> stateFile(Path stateDirectory) {
+        return new StateFile<>(stateDirectory.resolve("high-water.json"), PersistedState.class);
+    }
+
+    public static String formatTime(Instant time) {
+        return time.truncatedTo(ChronoUnit.SECONDS).toString();
+    }
+}
