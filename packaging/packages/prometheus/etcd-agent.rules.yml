@@ -153,7 +153,7 @@ groups:
       - alert: EtcdCheckWarning
         expr: >-
           sum without (state)
-          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|compaction|open-files|preflight|restart-pending|leader-changes"})
+          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|fsync-latency|commit-latency|compaction|open-files|preflight|restart-pending|leader-changes"})
           == 1
           unless on (job, instance, check) (etcd_agent_check_state{check=~"preflight|restart-pending|leader-changes"}
           and on (job, instance) etcd_agent:node_broken)
@@ -302,34 +302,6 @@ groups:
           description: "Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart."
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
-
-      # The agent's fsync-latency check warns at 10 ms, as etcd recommends. This alert uses a higher threshold of 100 ms,
-      # at which the disk can delay Raft heartbeats.
-      - alert: EtcdFsyncSlow
-        expr: >-
-          histogram_quantile(0.99,
-          sum by (job, instance, le) (rate(etcd_agent_etcd_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "WAL fsync p99 on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
-          description: "Writes are acknowledged only after a quorum has synced them. A slow disk can also cause leader elections."
-          command: "etcd-agentctl health --detail; iostat -x 1 10"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
-
-      # Same threshold as etcd's upstream alerting rules.
-      - alert: EtcdCommitSlow
-        expr: >-
-          histogram_quantile(0.99,
-          sum by (job, instance, le) (rate(etcd_agent_etcd_backend_commit_duration_seconds_bucket[5m]))) > 0.25
-          unless on (job, instance) ALERTS{alertstate="firing",alertname="EtcdFsyncSlow"}
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "Backend commit p99 on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
-          description: "Slow commits delay reads and writes."
-          command: "etcd-agentctl health --detail; iostat -x 1 10"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
 
   - name: etcd-backups
     rules:

@@ -627,69 +627,36 @@ tests:
       - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdFsyncSlow: 5% of fsyncs are slow'
+  - name: 'EtcdCheckWarning: fsyncs are slow'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
-        values: '0+950x60'
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.064"}'
-        values: '0+950x60'
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.512"}'
-        values: '0+1000x60'
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="+Inf"}'
-        values: '0+1000x60'
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="fsync-latency",state="warning"}'
+        values: '1x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdFsyncSlow",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
         eval_time: 20m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdFsyncSlow",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="fsync-latency",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdFsyncSlow: 0.1% of fsyncs are slow'
+  - name: 'EtcdCheckWarning: commits are slow'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
-        values: '0+999x60'
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.064"}'
-        values: '0+999x60'
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.512"}'
-        values: '0+1000x60'
-      - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="+Inf"}'
-        values: '0+1000x60'
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="commit-latency",state="warning"}'
+        values: '1x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdFsyncSlow",alertstate="firing"}'
-        eval_time: 40m
-        exp_samples: []
-  - name: 'EtcdCommitSlow: 5% of commits are slow'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
-        values: '0+950x60'
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.064"}'
-        values: '0+950x60'
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.512"}'
-        values: '0+1000x60'
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="+Inf"}'
-        values: '0+1000x60'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCommitSlow",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
         eval_time: 20m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCommitSlow",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="commit-latency",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdCommitSlow: 0.1% of commits are slow'
+  - name: 'EtcdCheckWarning: fsyncs are fast'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
-        values: '0+999x60'
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.064"}'
-        values: '0+999x60'
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.512"}'
-        values: '0+1000x60'
-      - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="+Inf"}'
-        values: '0+1000x60'
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="fsync-latency",state="warning"}'
+        values: '0x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCommitSlow",alertstate="firing"}'
-        eval_time: 40m
+      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
+        eval_time: 20m
         exp_samples: []
   - name: 'EtcdOperationFailed: first failure since the agent started'
     interval: 1m

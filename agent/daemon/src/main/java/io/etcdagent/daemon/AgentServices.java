@@ -113,7 +113,6 @@ public final class AgentServices {
                 cluster.health(),
                 healthApi::health,
                 services.nodeMonitor(),
-                rollbacks,
                 cluster.sharedState(),
                 core.operations(),
                 core.rollouts(),

@@ -80,16 +80,13 @@ final class HealthReportingIT {
                         .collect(Collectors.toSet()));
         double startTimeSeconds =
                 ProcessHandle.current().info().startInstant().orElseThrow().toEpochMilli() / 1e3;
-        assertEquals(startTimeSeconds, metrics.value("process_start_time_seconds"), 1.5);
         assertTrue(metrics.value("process_resident_memory_bytes") > 16 << 20, metrics::toString);
     }
 
     private static boolean isHealthyAndMeasured(Exposition metrics) {
         return metrics.value("etcd_agent_health_stale") == 0
                 && metrics.value("etcd_agent_cluster_verdict", "verdict", "healthy") == 1
-                && metrics.findAll("etcd_agent_member_high_water_index").size() == 3
                 && metrics.findAll("etcd_agent_disk_free_bytes").size() == 1
-                && metrics.findAll("etcd_agent_etcd_metrics_up").stream().allMatch(sample -> sample.value() == 1)
                 && !metrics.findAll("etcd_agent_quota_bytes").isEmpty();
     }
 

@@ -160,7 +160,7 @@ class PrometheusFilesIT {
                 .toList();
 
         Set<String> metrics = assertAllExported(expressions);
-        assertTrue(metrics.contains("etcd_agent_etcd_wal_fsync_duration_seconds_bucket"), metrics::toString);
+        assertTrue(metrics.contains("etcd_agent_check_state"), metrics::toString);
         assertTrue(metrics.contains("etcd_agent_disruption"), metrics::toString);
     }
 

@@ -59,7 +59,6 @@ public final class AgentMetrics {
     private final HealthMonitor health;
     private final Supplier<HealthReport> report;
     private final NodeMonitor node;
-    private final RollbackDetector rollbacks;
     private final SharedState sharedState;
     private final Operations operations;
     private final Rollouts rollouts;
@@ -76,7 +75,6 @@ public final class AgentMetrics {
             HealthMonitor health,
             Supplier<HealthReport> report,
             NodeMonitor node,
-            RollbackDetector rollbacks,
             SharedState sharedState,
             Operations operations,
             Rollouts rollouts,
@@ -86,7 +84,6 @@ public final class AgentMetrics {
         this.health = health;
         this.report = report;
         this.node = node;
-        this.rollbacks = rollbacks;
         this.sharedState = sharedState;
         this.operations = operations;
         this.rollouts = rollouts;
@@ -104,16 +101,11 @@ public final class AgentMetrics {
         } else {
             page.put("etcd_agent_health_stale", true);
         }
-        observation
-                .cluster()
-                .members()
-                .ifPresent(list ->
-                        writeHighWaterMarks(page, list, rollbacks.marks().merged()));
         page.put("etcd_agent_measurement_age_seconds", node.age());
         node.latest().ifPresent(measurements -> writeMeasurements(page, measurements));
         counters.writeTo(page);
         writeDisruption(page, sharedState.disruption());
-        writeOperations(page, operations.current().map(OperationView::kind), operations.pendingWork());
+        writePendingWork(page, operations.pendingWork());
         rollouts.latest().ifPresent(latest -> writeRollout(page, latest));
         page.put("etcd_agent_rollout_unsupported", rollouts.formatError().isPresent());
         backups.status().ifPresent(status -> writeBackups(page, status));
@@ -141,16 +133,12 @@ public final class AgentMetrics {
                 page.put("etcd_agent_restart_pending", check.state() != CheckState.OK);
             }
         }
-        page.put(
-                "etcd_agent_unit_active",
-                observation.unit().map(UnitState::isActive).orElse(false));
         ClusterView cluster = observation.cluster();
         cluster.members().ifPresent(list -> writeMembers(page, list, cluster));
         for (Alarm alarm : cluster.alarms()) {
             String id = alarm.member().hex();
             page.put("etcd_agent_alarm", 1, memberName(cluster, alarm.member()), id, alarm.kind());
         }
-        page.put("etcd_agent_alarms_read_success", cluster.alarmsFailure().isEmpty());
     }
 
     /** Writes only the members on the latest member list, so that removed members are no longer exported. */
@@ -159,14 +147,9 @@ public final class AgentMetrics {
         cluster.localId()
                 .ifPresent(local ->
                         page.put("etcd_agent_node_info", 1, clusterId, memberName(cluster, local), local.hex()));
-        int voters = list.voters().size();
-        page.put("etcd_agent_cluster_members", voters, "voter");
-        page.put("etcd_agent_cluster_members", list.members().size() - voters, "learner");
-        page.put("etcd_agent_cluster_quorum_members", list.quorum());
         page.put(
                 "etcd_agent_cluster_failure_tolerance_members",
                 cluster.failureTolerance().members());
-        page.put("etcd_agent_member_list_age_seconds", cluster.listAge());
         Map<Member, MemberStatus> statuses = cluster.statusByMember();
         double commitIndex = statuses.values().stream()
                 .mapToDouble(status -> unsignedToDouble(status.raftIndex()))
@@ -175,7 +158,6 @@ public final class AgentMetrics {
         for (Member member : list.members()) {
             String name = member.name();
             String id = member.id().hex();
-            page.put("etcd_agent_member_is_learner", member.learner(), name, id);
             page.put(
                     "etcd_agent_member_rolled_back", cluster.rolledBackMembers().containsKey(member.id()), name, id);
             Optional.ofNullable(statuses.get(member))
@@ -187,14 +169,11 @@ public final class AgentMetrics {
             PrometheusText page, MemberStatus status, double commitIndex, String name, String id) {
         page.put("etcd_agent_member_info", 1, name, id, status.version());
         page.put("etcd_agent_member_is_leader", status.isLeader(), name, id);
-        page.put("etcd_agent_member_raft_term", unsignedToDouble(status.raftTerm()), name, id);
-        page.put("etcd_agent_member_raft_index", unsignedToDouble(status.raftIndex()), name, id);
         page.put("etcd_agent_member_db_size_bytes", status.dbSize(), name, id);
         page.put("etcd_agent_member_db_size_in_use_bytes", status.dbSizeInUse(), name, id);
         // An applied index of 0 is treated as not reported.
         if (status.raftAppliedIndex() != 0) {
             double applied = unsignedToDouble(status.raftAppliedIndex());
-            page.put("etcd_agent_member_raft_applied_index", applied, name, id);
             page.put("etcd_agent_member_raft_lag_entries", Math.max(0, commitIndex - applied), name, id);
         }
     }
@@ -210,20 +189,7 @@ public final class AgentMetrics {
         return bits >= 0 ? (double) bits : (bits >>> 1) * 2.0;
     }
 
-    static void writeHighWaterMarks(PrometheusText page, MemberList list, Map<MemberId, Mark> marks) {
-        for (Member member : list.members()) {
-            Mark mark = marks.get(member.id());
-            if (mark != null) {
-                String id = member.id().hex();
-                page.put("etcd_agent_member_high_water_term", unsignedToDouble(mark.term()), member.name(), id);
-                page.put("etcd_agent_member_high_water_index", unsignedToDouble(mark.index()), member.name(), id);
-            }
-        }
-    }
-
     static void writeMeasurements(PrometheusText page, NodeMeasurements measurements) {
-        page.put("etcd_agent_etcd_metrics_up", measurements.latestEtcdMetrics().isPresent());
-        measurements.latestEtcdMetrics().ifPresent(metrics -> writeEtcdMetrics(page, metrics));
         // The quota is negative if it is disabled.
         measurements.quota().stream()
                 .filter(bytes -> bytes > 0)
@@ -243,15 +209,6 @@ public final class AgentMetrics {
         }
     }
 
-    private static void writeEtcdMetrics(PrometheusText page, EtcdMetrics metrics) {
-        page.put("etcd_agent_etcd_wal_fsync_duration_seconds", metrics.walFsync());
-        page.put("etcd_agent_etcd_backend_commit_duration_seconds", metrics.backendCommit());
-        page.put("etcd_agent_etcd_leader_changes_seen_total", metrics.leaderChanges());
-        metrics.proposalsPending().ifPresent(count -> page.put("etcd_agent_etcd_proposals_pending", count));
-        metrics.proposalsFailed().ifPresent(count -> page.put("etcd_agent_etcd_proposals_failed_total", count));
-        metrics.slowApplies().ifPresent(count -> page.put("etcd_agent_etcd_slow_applies_total", count));
-    }
-
     static void writeDisruption(PrometheusText page, CachedDisruption cachedDisruption) {
         page.put("etcd_agent_disruption_read_age_seconds", cachedDisruption.age());
         if (cachedDisruption.state() instanceof CachedDisruption.State.Present present) {
@@ -269,10 +226,7 @@ public final class AgentMetrics {
         }
     }
 
-    static void writeOperations(PrometheusText page, Optional<OperationKind> runningKind, PendingWork pendingWork) {
-        for (OperationKind kind : OperationKind.values()) {
-            page.put("etcd_agent_operation_running", kind == runningKind.orElse(null), kind.wireName());
-        }
+    static void writePendingWork(PrometheusText page, PendingWork pendingWork) {
         page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.Cleanup, "cleanup");
         page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.MemberUnhealthy, "unhealthy");
         page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.Maintenance, "maintenance");
@@ -296,28 +250,17 @@ public final class AgentMetrics {
         page.put("etcd_agent_backup_failing", status.failing());
     }
 
-    /** Writes the standard Prometheus process metrics, read from proc(5). */
+    /** Writes the CPU time and memory of the agent under their standard names, read from proc(5). */
     static void writeProcessMetrics(PrometheusText page) {
-        ProcessHandle self = ProcessHandle.current();
-        self.info().totalCpuDuration().ifPresent(cpuTime -> page.put("process_cpu_seconds_total", cpuTime));
-        self.info()
-                .startInstant()
-                .ifPresent(start -> page.put("process_start_time_seconds", start.toEpochMilli() / 1e3));
-        ProcessStats.read(self.pid()).ifPresent(stats -> {
-            page.put("process_max_fds", stats.maxOpenFiles());
-            page.put("process_open_fds", stats.openFiles());
-        });
+        ProcessHandle.current().info().totalCpuDuration().ifPresent(cpuTime -> page.put("process_cpu_seconds_total", cpuTime));
         try {
             for (String line : Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1)) {
-                String[] fields = line.split("\\s+", -1);
-                switch (fields[0]) {
-                    case "VmRSS:" -> page.put("process_resident_memory_bytes", Long.parseLong(fields[1]) * KIB);
-                    case "VmSize:" -> page.put("process_virtual_memory_bytes", Long.parseLong(fields[1]) * KIB);
-                    default -> {}
-                }
+                if (line.startsWith("VmRSS:")) {
+page.put("process_resident_memory_bytes", Long.parseLong(line.split("\\s+", -1)[1]) * KIB);
+}
             }
         } catch (IOException ignored) {
-            // /proc is missing or mounted with hidepid. Omit the memory metrics.
+            // /proc is missing or mounted with hidepid. Omit the memory metric.
         }
     }
 }

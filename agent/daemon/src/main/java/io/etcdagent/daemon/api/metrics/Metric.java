@@ -27,32 +27,16 @@ public record Metric(String type, String name, List<String> labels, String help)
                 1 for the cluster's verdict as seen from this node, otherwise 0. Unavailable means no quorum.
             gauge etcd_agent_node_verdict{verdict}
                 1 for the verdict of this node, including its unit and member, otherwise 0.
-            gauge etcd_agent_unit_active
-                1 if the local etcd unit is active.
             gauge etcd_agent_restart_pending
                 1 if etcd's binary, settings or CA files have changed since it started. Absent if that is unknown.
-            gauge etcd_agent_cluster_members{role}
-                Number of members by role (voter or learner).
-            gauge etcd_agent_cluster_quorum_members
-                Number of voters required for a quorum.
             gauge etcd_agent_cluster_failure_tolerance_members
                 Number of additional members that can fail before the cluster loses its quorum.
-            gauge etcd_agent_member_list_age_seconds
-                Time since a quorum confirmed the member list, as of the last check. 0 if that check confirmed it.
             gauge etcd_agent_member_info{member, member_id, version}
                 etcd version of each responding member. Always 1.
             gauge etcd_agent_member_verdict{member, member_id, verdict}
                 1 for the member's verdict as seen from this node, otherwise 0.
             gauge etcd_agent_member_is_leader{member, member_id}
                 1 if the member reports itself as leader. Absent for unreachable members.
-            gauge etcd_agent_member_is_learner{member, member_id}
-                1 if the member is a learner.
-            gauge etcd_agent_member_raft_term{member, member_id}
-                Raft term of the member.
-            gauge etcd_agent_member_raft_index{member, member_id}
-                Raft commit index of the member.
-            gauge etcd_agent_member_raft_applied_index{member, member_id}
-                Raft applied index of the member.
             gauge etcd_agent_member_raft_lag_entries{member, member_id}
                 Difference between the highest commit index in the cluster and the member's applied index.
             gauge etcd_agent_member_db_size_bytes{member, member_id}
@@ -61,16 +45,10 @@ public record Metric(String type, String name, List<String> labels, String help)
                 Size of the data in the member's database file. Defragmentation reclaims the rest.
             gauge etcd_agent_member_rolled_back{member, member_id}
                 1 if the member's disk was rolled back, until the member is replaced.
-            gauge etcd_agent_member_high_water_term{member, member_id}
-                Highest raft term known to be durable on the member's disk.
-            gauge etcd_agent_member_high_water_index{member, member_id}
-                Highest raft index known to be durable on the member's disk.
             gauge etcd_agent_quota_bytes
                 Database size of the local member at which the cluster rejects writes. Absent if unlimited or unknown.
             gauge etcd_agent_alarm{member, member_id, alarm}
                 1 for each active alarm, labeled with the member that raised it.
-            gauge etcd_agent_alarms_read_success
-                1 if the alarms were read successfully. If 0, active alarms may be missing.
 
             gauge etcd_agent_lock_waiting_seconds
                 Time this agent has been waiting for the restart lock, or 0 if it is not waiting.
@@ -83,8 +61,6 @@ public record Metric(String type, String name, List<String> labels, String help)
                 Creation time of the disruption record, by the clock of the agent that created it.
             gauge etcd_agent_disruption_read_age_seconds
                 Time since this agent last read the disruption record.
-            gauge etcd_agent_operation_running{kind}
-                1 if an operation of this kind is running on this node.
             gauge etcd_agent_pending_work{state}
                 1 if this node has pending work in the given state: cleanup (cleanup is pending), unhealthy (the
                 member has not recovered yet) or maintenance (etcd is stopped, or the host may reboot).
@@ -109,21 +85,7 @@ public record Metric(String type, String name, List<String> labels, String help)
                 1 if backups are failing on this node, or a hook in backup.d failed.
 
             gauge etcd_agent_measurement_age_seconds
-                Age of the etcd, disk and certificate metrics.
-            gauge etcd_agent_etcd_metrics_up
-                1 if the last scrape of the local etcd's metrics succeeded.
-            histogram etcd_agent_etcd_wal_fsync_duration_seconds
-                WAL fsync latency of the local etcd since it started.
-            histogram etcd_agent_etcd_backend_commit_duration_seconds
-                Backend commit latency of the local etcd since it started.
-            counter etcd_agent_etcd_leader_changes_seen_total
-                Leader changes seen by the local etcd since it started.
-            gauge etcd_agent_etcd_proposals_pending
-                Pending proposals on the local etcd.
-            counter etcd_agent_etcd_proposals_failed_total
-                Failed proposals on the local etcd since it started.
-            counter etcd_agent_etcd_slow_applies_total
-                Slow apply requests on the local etcd since it started.
+                Age of the quota, disk and certificate metrics.
             gauge etcd_agent_certificate_expiry_timestamp_seconds{path}
                 Expiry time of each certificate file in use (the leaf certificate, or the last CA to expire).
             gauge etcd_agent_disk_free_bytes{path}
@@ -137,14 +99,6 @@ public record Metric(String type, String name, List<String> labels, String help)
                 User and system CPU time of the agent.
             gauge process_resident_memory_bytes
                 Resident memory of the agent.
-            gauge process_virtual_memory_bytes
-                Virtual memory of the agent.
-            gauge process_start_time_seconds
-                Start time of the agent, in seconds since the epoch.
-            gauge process_open_fds
-                Open file descriptors of the agent.
-            gauge process_max_fds
-                Maximum number of open file descriptors of the agent.
             """);
 
     private static List<Metric> parse(String table) {

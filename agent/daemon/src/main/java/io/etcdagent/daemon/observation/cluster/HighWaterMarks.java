@@ -124,13 +124,6 @@ public final class HighWaterMarks {
     public record Marks(Map<MemberId, Mark> observed, Map<MemberId, Claim> published) {
 
         public static final Marks NONE = new Marks(Map.of(), Map.of());
-
-        /** Returns the highest mark of each member, regardless of its source. */
-        public Map<MemberId, Mark> merged() {
-            Map<MemberId, Mark> merged = new HashMap<>(observed);
-            published.forEach((id, claim) -> merged.merge(id, claim.mark(), Mark::merge));
-            return merged;
-        }
     }
 
     /** The highest log position that a cluster is known to have reached. */

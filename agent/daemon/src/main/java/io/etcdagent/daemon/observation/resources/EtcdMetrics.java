@@ -28,9 +28,6 @@ public record EtcdMetrics(
         double leaderChanges,
         OptionalDouble quota,
         OptionalDouble compactRevision,
-        OptionalDouble slowApplies,
-        OptionalDouble proposalsPending,
-        OptionalDouble proposalsFailed,
         boolean sendingSnapshot) {
 
     private static final String SNAPSHOT_SERIES =
@@ -129,9 +126,6 @@ public record EtcdMetrics(
                 required(samples, "etcd_server_leader_changes_seen_total"),
                 optional(samples, "etcd_server_quota_backend_bytes"),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
-                optional(samples, "etcd_server_slow_apply_total"),
-                optional(samples, "etcd_server_proposals_pending"),
-                optional(samples, "etcd_server_proposals_failed_total"),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
                         || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total"));
     }

@@ -49,9 +49,6 @@ import org.junit.jupiter.api.Test;
 
 class AgentMetricsIT {
 
-    private static final Histogram HISTOGRAM =
-            new Histogram(List.of(new Histogram.Bucket(0.001, 3), new Histogram.Bucket(0.002, 5)), 6, 0.75);
-
     private static final String M1 = ClusterFixture.id(1).hex();
     private static final String M2 = ClusterFixture.id(2).hex();
 
@@ -65,11 +62,9 @@ class AgentMetricsIT {
         page.put("etcd_agent_measurement_age_seconds", 1);
         page.put("etcd_agent_rollout_unsupported", false);
         AgentMetrics.writeHealth(page, observation(), report());
-        MemberList members = observation().cluster().members().orElseThrow();
-        AgentMetrics.writeHighWaterMarks(page, members, Map.of(ClusterFixture.id(1), new Mark(3, 100, Samples.TIME)));
-        AgentMetrics.writeMeasurements(page, measurements(List.of(etcdMetrics(OptionalDouble.of(0))), 4096));
+        AgentMetrics.writeMeasurements(page, measurements(4096));
         AgentMetrics.writeDisruption(page, disruption("2026-11-01T00:00:10Z"));
-        AgentMetrics.writeOperations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
+        AgentMetrics.writePendingWork(page, new PendingWork.None());
         AgentMetrics.writeRollout(page, Samples.rollout("r", RolloutState.PAUSED, 1, RolloutMemberState.FAILED));
         AgentMetrics.writeBackups(page, new BackupStatus(Duration.ofHours(6), Duration.ofHours(1), false));
         AgentMetrics.writeProcessMetrics(page);
@@ -94,16 +89,12 @@ class AgentMetricsIT {
         String cluster = ClusterFixture.CLUSTER_ID.hex();
         assertEquals(
                 1, exposition.value("etcd_agent_node_info", "cluster_id", cluster, "member", "m1", "member_id", M1));
-        assertEquals(1, exposition.value("etcd_agent_cluster_members", "role", "learner"));
-        assertEquals(1, exposition.value("etcd_agent_cluster_quorum_members"));
         assertEquals(0, exposition.value("etcd_agent_cluster_failure_tolerance_members"));
-        assertEquals(90, exposition.value("etcd_agent_member_raft_applied_index", "member_id", M1));
         assertEquals(10, exposition.value("etcd_agent_member_raft_lag_entries", "member_id", M1));
-        assertEquals(1, exposition.value("etcd_agent_member_is_learner", "member_id", M2));
         assertEquals(1, exposition.value("etcd_agent_member_rolled_back", "member_id", M2));
         assertEquals(
                 List.of(),
-                exposition.findAll("etcd_agent_member_raft_index", "member_id", M2),
+                exposition.findAll("etcd_agent_member_info", "member_id", M2),
                 "m2 has no status, because m1 responds at its address");
         assertEquals(1, exposition.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
         assertEquals(1, exposition.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
@@ -122,39 +113,26 @@ class AgentMetricsIT {
     }
 
     @Test
-    void writeOperations_reportsPendingWorkByState() {
-        AgentMetrics.writeOperations(page, Optional.empty(), new PendingWork.Maintenance(Notice.of("stopped")));
+    void writePendingWork_maintenance_reportsOnlyThatState() {
+        AgentMetrics.writePendingWork(page, new PendingWork.Maintenance(Notice.of("stopped")));
 
         assertEquals(1, parsePage().value("etcd_agent_pending_work", "state", "maintenance"));
         assertEquals(0, parsePage().value("etcd_agent_pending_work", "state", "cleanup"));
-        assertEquals(0, parsePage().value("etcd_agent_operation_running", "kind", "restart"));
     }
 
     @Test
-    void writeMeasurements_reportsEtcdMetrics() {
-        AgentMetrics.writeMeasurements(page, measurements(List.of(etcdMetrics(OptionalDouble.empty())), 4096));
+    void writeMeasurements_reportsQuota() {
+        AgentMetrics.writeMeasurements(page, measurements(4096));
         Exposition exposition = parsePage();
 
-        assertEquals(1, exposition.value("etcd_agent_etcd_metrics_up"));
-        String fsync = "etcd_agent_etcd_wal_fsync_duration_seconds";
-        assertEquals(3, exposition.value(fsync + "_bucket", "le", "0.001"));
-        assertEquals(5, exposition.value(fsync + "_bucket", "le", "0.002"));
-        assertEquals(6, exposition.value(fsync + "_bucket", "le", "+Inf"));
-        assertEquals(6, exposition.value(fsync + "_count"));
-        assertEquals(0.75, exposition.value(fsync + "_sum"));
-        assertEquals(2, exposition.value("etcd_agent_etcd_leader_changes_seen_total"));
-        assertEquals(1, exposition.value("etcd_agent_etcd_slow_applies_total"));
-        assertEquals(List.of(), exposition.findAll("etcd_agent_etcd_proposals_failed_total"));
         assertEquals(4096, exposition.value("etcd_agent_quota_bytes"));
     }
 
     @Test
     void writeMeasurements_failedMeasurements_areOmitted() {
-        AgentMetrics.writeMeasurements(page, measurements(List.of(), -1));
+        AgentMetrics.writeMeasurements(page, measurements(-1));
         Exposition exposition = parsePage();
 
-        assertEquals(0, exposition.value("etcd_agent_etcd_metrics_up"));
-        assertFalse(exposition.families().contains("etcd_agent_etcd_wal_fsync_duration_seconds"));
         assertEquals(List.of(), exposition.findAll("etcd_agent_quota_bytes"), "unlimited quota");
         assertEquals(1, exposition.findAll("etcd_agent_disk_free_bytes").size());
         assertEquals(60, exposition.value("etcd_agent_disk_free_bytes", "path", "/var/lib/etcd"));
@@ -258,29 +236,15 @@ class AgentMetricsIT {
                 null);
     }
 
-    private static EtcdMetrics etcdMetrics(OptionalDouble proposalsFailed) {
-        return new EtcdMetrics(
-                0,
-                HISTOGRAM,
-                HISTOGRAM,
-                2,
-                OptionalDouble.empty(),
-                OptionalDouble.empty(),
-                OptionalDouble.of(1),
-                OptionalDouble.of(0),
-                proposalsFailed,
-                false);
-    }
-
     private static CertificateInfo certificate(boolean trustAnchor, long expirySeconds) {
         return new CertificateInfo(
                 "CN=test", trustAnchor, Instant.EPOCH, Instant.ofEpochSecond(expirySeconds), List.of(), true, true);
     }
 
-    private static NodeMeasurements measurements(List<EtcdMetrics> etcdMetrics, long quota) {
+    private static NodeMeasurements measurements(long quota) {
         CertificateInfo certificate = certificate(false, 1_800_000_000);
         return new NodeMeasurements(
-                etcdMetrics,
+                List.of(),
                 Optional.empty(),
                 OptionalLong.of(quota),
                 false,

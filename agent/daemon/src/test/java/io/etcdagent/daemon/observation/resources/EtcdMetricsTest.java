@@ -56,9 +56,6 @@ class EtcdMetricsTest {
                         1,
                         OptionalDouble.of(2_147_483_648.0),
                         OptionalDouble.of(1234),
-                        OptionalDouble.of(7),
-                        OptionalDouble.empty(),
-                        OptionalDouble.empty(),
                         false),
                 parse(PAGE, 5));
     }

@@ -69,9 +69,6 @@ class NodeMonitorIT {
             assertEquals(2, measurements.etcdMetrics().size());
             EtcdMetrics latest = measurements.latestEtcdMetrics().orElseThrow();
             assertEquals(1, latest.leaderChanges());
-            assertTrue(latest.slowApplies().isPresent()
-                    && latest.proposalsPending().isPresent()
-                    && latest.proposalsFailed().isPresent());
             EtcdMetrics.Histogram fsyncs =
                     latest.walFsync().since(measurements.etcdMetrics().get(0).walFsync());
             assertTrue(fsyncs.count() >= WRITES, fsyncs::toString);
