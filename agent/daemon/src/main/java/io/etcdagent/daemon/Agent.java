@@ -198,7 +198,7 @@ final class Agent implements AutoCloseable {
                         threads.workerExecutor))
                 .orElse(null);
         platform.initializeUnit(
-                host.unit(), state.operationStore(), services.cluster().unitHistory());
+                host.unit(), state.operationStore());
         services.core().start();
         logConfigProblems();
         log.info(

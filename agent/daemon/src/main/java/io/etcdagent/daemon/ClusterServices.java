@@ -23,7 +23,6 @@ import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthReporter;
 import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.cluster.UnitHistory;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import java.time.Duration;
@@ -47,7 +46,6 @@ public final class ClusterServices {
     private final CoreConfig config;
     private final LocalHost host;
     private final Instant startedAt;
-    private final UnitHistory unitHistory;
     private final ClusterProbe probe;
     private final HealthMonitor health;
     private final EtcdFailover coordinationClient;
@@ -75,8 +73,6 @@ public final class ClusterServices {
         Time time = host.time();
         startedAt = time.now().truncatedTo(ChronoUnit.SECONDS);
 
-        unitHistory = new UnitHistory(
-                state.directory(), host.identity(), host.bootIdSource(), state.operationStore()::lastOperation, time);
         probe = new ClusterProbe(
                 host.connections(),
                 config::endpoint,
@@ -88,7 +84,6 @@ public final class ClusterServices {
         health = new HealthMonitor(
                 probe,
                 host.unit(),
-                unitHistory,
                 new HealthReporter(host.identity(), config.maxObservationAge()),
                 config.healthInterval(),
                 time);
@@ -120,10 +115,6 @@ public final class ClusterServices {
         if (membershipChanging || wasChanging) {
             health.requestFullCheck();
         }
-    }
-
-    UnitHistory unitHistory() {
-        return unitHistory;
     }
 
     ClusterProbe probe() {

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.cluster.UnitHistory;
+import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import java.util.concurrent.ExecutorService;
 
@@ -21,7 +21,7 @@ public record LocalHost(
         Hooks hooks,
         ClusterKey.Source clusterKey,
         Preflight preflight,
-        UnitHistory.BootIdSource bootIdSource,
+        BootIdSource bootIdSource,
         EtcdConnections connections,
         ExecutorService probeExecutor,
         Time time) {}

@@ -23,7 +23,6 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnprivilegedCheck;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.UnitHistory;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
@@ -139,7 +138,7 @@ public class Platform {
      * Called once at startup, before the first health check. The default implementation does nothing, because systemd
      * starts etcd at boot.
      */
-    void initializeUnit(EtcdUnit unit, OperationStore operationStore, UnitHistory history) throws UnitException {}
+    void initializeUnit(EtcdUnit unit, OperationStore operationStore) throws UnitException {}
 
     /** Creates the hooks that run while etcd is stopped. */
     Hooks createHooks(AgentConfig config, StateDirectory stateDirectory) throws UnitException {

@@ -19,7 +19,6 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.UnitHistory;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.OperationStoreException;
@@ -118,14 +117,13 @@ class ChildProcessPlatform extends Platform {
 
     /** Starts etcd if it is down, as systemd would at boot. */
     @Override
-    void initializeUnit(EtcdUnit unit, OperationStore store, UnitHistory history) throws UnitException {
+    void initializeUnit(EtcdUnit unit, OperationStore store) throws UnitException {
         if (!canStartEtcd(store)) {
             return;
         }
         UnitState state = unit.state();
         if (state.isDown()) {
             log.info("Starting {}", unit.name());
-            history.beforeStart(state);
             try {
                 unit.start();
             } catch (UnitException e) {

@@ -92,24 +92,15 @@ final class HealthReportingIT {
 
     /** The local agent reports the cause. The peers stay healthy and report only that the member is unreachable. */
     @Test
-    void killedMember_isReportedAsExternalChange(TestAgents agents) throws Exception {
+    void killedMember_isDiagnosedLocally(TestAgents agents) throws Exception {
         TestAgent victim = agents.followers().get(0);
         TestAgent peer = agents.followers().get(1);
-        Optional<ExternalChange> initialChange = externalChange(victim);
-        // The agent can read etcd's exit status only if it started etcd. This restart is not an external change.
+        // The agent can read etcd's exit status only if it started etcd.
         victim.runToSuccess(OperationKind.RESTART);
         victim.client().freshHealth();
-        assertEquals(initialChange, externalChange(victim));
 
         victim.destroyEtcd();
 
-        ExternalChange change = Await.until(
-                        "the external stop is reported",
-                        TIMEOUT,
-                        () -> externalChange(victim),
-                        latest -> !latest.equals(initialChange))
-                .orElseThrow();
-        assertEquals(ExternalChangeKind.STOPPED, change.kind());
         DiagnosisReport report = awaitPrimaryFinding(victim, "killed");
         assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.findings().get(0).recovery());
         assertTrue(report.findings().get(0).diagnosis().contains(victim.name() + " ("), report.toString());
@@ -120,10 +111,6 @@ final class HealthReportingIT {
                 diagnosis -> diagnosis.healthy()
                         && diagnosis.findings().stream().allMatch(finding -> finding.is(DiagnosisId.PEER_UNREACHABLE)));
         victim.runToSuccess(OperationKind.START);
-    }
-
-    private static Optional<ExternalChange> externalChange(TestAgent agent) throws AgentException {
-        return Optional.ofNullable(agent.client().health().node().externalChange());
     }
 
     @Test

@@ -11,7 +11,7 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
-import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
+import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.systemd.LineTail;

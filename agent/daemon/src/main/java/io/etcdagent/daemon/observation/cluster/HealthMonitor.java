@@ -148,7 +148,6 @@ public final class HealthMonitor implements AutoCloseable {
 
     private final ClusterProbe probe;
     private final EtcdUnit unit;
-    private final UnitHistory history;
     private final HealthReporter reporter;
     private final Duration interval;
     private final Time time;
@@ -173,20 +172,18 @@ public final class HealthMonitor implements AutoCloseable {
     private Deadline busyUntil;
 
     /**
-     * Creates a monitor. After {@link #start}, only the monitor thread may use {@code probe} and {@code history}.
+     * Creates a monitor. After {@link #start}, only the monitor thread may use {@code probe}.
      *
      * @param interval the delay between the end of one check and the start of the next
      */
     public HealthMonitor(
             ClusterProbe probe,
             EtcdUnit unit,
-            UnitHistory history,
             HealthReporter reporter,
             Duration interval,
             Time time) {
         this.probe = probe;
         this.unit = unit;
-        this.history = history;
         this.reporter = reporter;
         this.interval = interval;
         this.time = time;
@@ -412,10 +409,9 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     private HealthObservation toObservation(UnitStatus unitStatus, ClusterView cluster) {
-        unitStatus.state().ifPresent(history::update);
         logIfChanged(cluster);
         return new HealthObservation(
-                cluster, unitStatus.state(), unitStatus.failure(), time.now(), history.externalChange());
+                cluster, unitStatus.state(), unitStatus.failure(), time.now());
     }
 
     private void logIfChanged(ClusterView view) {

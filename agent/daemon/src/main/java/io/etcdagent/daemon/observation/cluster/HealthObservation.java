@@ -12,20 +12,12 @@ import java.util.Optional;
  * @param unit the unit's state, or empty if it could not be read
  * @param unitFailure the error from reading the unit's state
  * @param observedAt the wall-clock time at which the check finished, for display only
- * @param externalChange the latest recent stop or restart of etcd that this agent did not cause
  */
 public record HealthObservation(
         ClusterView cluster,
         Optional<UnitState> unit,
         Optional<UnitException> unitFailure,
-        Instant observedAt,
-        Optional<ExternalChange> externalChange) {
-
-    /** Creates an observation without an external change. */
-    public HealthObservation(
-            ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
-        this(cluster, unit, unitFailure, observedAt, Optional.empty());
-    }
+        Instant observedAt) {
 
     /** Returns an empty observation that reports the given reason. */
     static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {

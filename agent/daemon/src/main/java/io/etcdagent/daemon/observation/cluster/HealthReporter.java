@@ -297,7 +297,7 @@ public final class HealthReporter {
                 age.toMillis(),
                 isStale(age),
                 node.agentVersion(),
-                observation.externalChange().orElse(null));
+                null);
     }
 
     /** Returns whether the state of the unit fully explains the local member's problems. */

@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
+import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.OperationCheckpoint;

@@ -61,7 +61,7 @@ class HealthMonitorIT {
     }
 
     @Test
-    void refresh_etcdStoppedExternally_reportsExternalChange() throws Exception {
+    void refresh_etcdStoppedExternally_reportsUnavailable() throws Exception {
         EtcdProcess member = cluster.member(0);
         try (TestObserver observer = TestObserver.forMember(member, stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL)) {
@@ -74,7 +74,6 @@ class HealthMonitorIT {
                         return monitor.report(AdditionalReasons.NONE).node().verdict();
                     },
                     Verdict.HEALTHY::equals);
-            assertNull(monitor.report(AdditionalReasons.NONE).node().externalChange());
 
             member.stop();
             assertEquals(
@@ -86,9 +85,6 @@ class HealthMonitorIT {
             assertEquals(
                     Verdict.UNAVAILABLE,
                     monitor.report(AdditionalReasons.NONE).cluster().verdict());
-            ExternalChange change = Objects.requireNonNull(
-                    monitor.report(AdditionalReasons.NONE).node().externalChange());
-            assertEquals(ExternalChangeKind.STOPPED, change.kind());
         } finally {
             if (!member.isRunning()) {
                 member.start();
@@ -281,7 +277,6 @@ class HealthMonitorIT {
         return new HealthMonitor(
                 observer.probe(),
                 unit,
-                new UnitHistory(stateDirectory, identity, BootId::read, Optional::empty, new SystemTime()),
                 new HealthReporter(identity, Duration.ofSeconds(30)),
                 interval,
                 new SystemTime());

@@ -295,21 +295,4 @@ class HealthReporterTest {
         assertEquals(clusterId, report.cluster().id());
     }
 
-    @Test
-    void report_externalChange_doesNotAffectVerdicts() {
-        ExternalChange change = new ExternalChange(ExternalChangeKind.RESTARTED, "now", "restarted manually");
-        HealthObservation healthy = threeMembers().observation();
-        HealthReport report = reporter.report(
-                new HealthObservation(
-                        healthy.cluster(),
-                        healthy.unit(),
-                        healthy.unitFailure(),
-                        healthy.observedAt(),
-                        Optional.of(change)),
-                RECENT_AGE,
-                AdditionalReasons.NONE);
-        assertEquals(change, report.node().externalChange());
-        assertEquals(HEALTHY, report.node().verdict());
-        assertEquals(HEALTHY, report.cluster().verdict());
-    }
 }
