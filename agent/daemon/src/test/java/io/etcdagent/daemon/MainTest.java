@@ -65,7 +65,10 @@ class MainTest {
         // The man page is generated from these three lines: name, description and default.
         for (Setting setting : Setting.values()) {
             int index = help.out().indexOf("  " + setting.variable());
+            assertEquals(setting.isDocumented(), index >= 0, setting::variable);
+            if (setting.isDocumented()) {
             assertEquals("      " + setting.defaultDescription(), help.out().get(index + 2), setting::variable);
+            }
         }
     }
 

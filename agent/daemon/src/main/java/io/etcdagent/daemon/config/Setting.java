@@ -77,6 +77,11 @@ public enum Setting {
         return defaultValue;
     }
 
+    /** Returns whether {@code --help} and the man page list this setting. The others exist for tests. */
+    public boolean isDocumented() {
+        return this != SOCKET && this != STATE_DIR && this != HEALTH_INTERVAL;
+    }
+
     public String help() {
         return help;
     }
@@ -86,7 +91,7 @@ public enum Setting {
         return switch (this) {
             case ENDPOINT, CACERT, CERT, KEY -> "Default: discovered from etcd's configuration";
             case BACKUP_INTERVAL -> "Default: no scheduled backups";
-            case BACKUP_DIR -> "Default: $ETCD_AGENT_STATE_DIR/backups";
+            case BACKUP_DIR -> "Default: " + STATE_DIR.defaultValue + "/backups";
             case DEFRAGMENT_WINDOW, LISTEN, METRICS_LISTEN -> "Default: disabled";
             default -> "Default: " + (defaultValue.isEmpty() ? "none" : defaultValue);
         };
