@@ -197,8 +197,7 @@ final class Agent implements AutoCloseable {
                         threads.eventLoop,
                         threads.workerExecutor))
                 .orElse(null);
-        platform.initializeUnit(
-                host.unit(), state.operationStore());
+        platform.initializeUnit(host.unit(), state.operationStore());
         services.core().start();
         logConfigProblems();
         log.info(

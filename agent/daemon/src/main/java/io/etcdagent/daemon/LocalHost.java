@@ -2,11 +2,11 @@ package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.decision.nextstart.Preflight;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import java.util.concurrent.ExecutorService;
 

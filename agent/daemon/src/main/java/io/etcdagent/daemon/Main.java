@@ -132,9 +132,9 @@ public final class Main {
     private int printHelp() {
         out.print(HELP);
         for (Setting setting : Setting.values()) {
-if (!setting.isDocumented()) {
-continue;
-}
+            if (!setting.isDocumented()) {
+                continue;
+            }
             out.println();
             out.println("  " + setting.variable());
             out.println("      " + setting.help());

@@ -16,11 +16,8 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
-import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataQuery;
 import io.etcdagent.protocol.client.DataStream;
@@ -31,7 +28,6 @@ import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -78,8 +74,6 @@ final class HealthReportingIT {
                         .filter(sample -> sample.value() == 1)
                         .map(sample -> sample.labels().getOrDefault("member", ""))
                         .collect(Collectors.toSet()));
-        double startTimeSeconds =
-                ProcessHandle.current().info().startInstant().orElseThrow().toEpochMilli() / 1e3;
         assertTrue(metrics.value("process_resident_memory_bytes") > 16 << 20, metrics::toString);
     }
 

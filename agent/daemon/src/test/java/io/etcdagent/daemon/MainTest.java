@@ -67,7 +67,7 @@ class MainTest {
             int index = help.out().indexOf("  " + setting.variable());
             assertEquals(setting.isDocumented(), index >= 0, setting::variable);
             if (setting.isDocumented()) {
-            assertEquals("      " + setting.defaultDescription(), help.out().get(index + 2), setting::variable);
+                assertEquals("      " + setting.defaultDescription(), help.out().get(index + 2), setting::variable);
             }
         }
     }

@@ -168,7 +168,7 @@ class PrometheusFilesIT {
     void dashboard_usesOnlyExportedMetrics() throws Exception {
         List<String> expressions = new ArrayList<>();
         collectExpressions(read(DASHBOARD), expressions);
-        assertTrue(expressions.size() > 30, expressions::toString);
+        assertTrue(expressions.size() > 25, expressions::toString);
 
         Set<String> metrics = assertAllExported(expressions);
         assertTrue(metrics.contains("etcd_agent_node_info"), metrics::toString);

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
+import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

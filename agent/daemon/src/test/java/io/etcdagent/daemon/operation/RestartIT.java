@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.gates.StartGates;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
@@ -20,6 +19,7 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.GateId;
@@ -190,7 +190,7 @@ final class RestartIT {
         OperationView result = restart();
 
         assertEquals(OperationState.REFUSED, result.state(), result::toString);
-        assertEquals(GateId.PREFLIGHT.wireName(), Gate.joinNames(result.gates()));
+        assertEquals(GateId.PREFLIGHT.wireName(), GateNames.join(result.gates()));
         assertFalse(calls.contains("stop"), calls.toString());
         assertEquals(Optional.empty(), remainingRecord);
     }

@@ -308,10 +308,7 @@ class SafetyRulesTest {
             new Rule(
                     "an accepted rollback is no longer reported",
                     Simulation.CLUSTER_ROLLBACK,
-                    new Mutation(
-                            "observation/rollback/RollbackDetector",
-                            ".ifPresent(this::apply);",
-                            ";")),
+                    new Mutation("observation/rollback/RollbackDetector", ".ifPresent(this::apply);", ";")),
             new Rule(
                     "a backup with a higher revision does not expire",
                     Simulation.RETENTION,

@@ -46,7 +46,7 @@ record TrueState(
     List<String> findErrors(Assessment assessment, WriteSet givenUp, Checker checker) {
         List<EtcdData> targets = find(assessment.target());
         Map<String, Boolean> values = new LinkedHashMap<>();
-        values.put("quorum " + assessment.quorum(), isQuorumRight(assessment.cluster()));
+        values.put("quorum " + assessment.cluster().quorum(), isQuorumRight(assessment.cluster()));
         values.put("split", !assessment.cluster().isSplit() || clusters.size() > 1);
         values.put(
                 "successor",

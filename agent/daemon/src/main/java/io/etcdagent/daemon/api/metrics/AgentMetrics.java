@@ -11,17 +11,12 @@ import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.rollback.RollbackDetector;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
-import io.etcdagent.daemon.observation.resources.ProcessStats;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
@@ -30,8 +25,6 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
@@ -252,12 +245,15 @@ public final class AgentMetrics {
 
     /** Writes the CPU time and memory of the agent under their standard names, read from proc(5). */
     static void writeProcessMetrics(PrometheusText page) {
-        ProcessHandle.current().info().totalCpuDuration().ifPresent(cpuTime -> page.put("process_cpu_seconds_total", cpuTime));
+        ProcessHandle.current()
+                .info()
+                .totalCpuDuration()
+                .ifPresent(cpuTime -> page.put("process_cpu_seconds_total", cpuTime));
         try {
             for (String line : Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1)) {
                 if (line.startsWith("VmRSS:")) {
-page.put("process_resident_memory_bytes", Long.parseLong(line.split("\\s+", -1)[1]) * KIB);
-}
+                    page.put("process_resident_memory_bytes", Long.parseLong(line.split("\\s+", -1)[1]) * KIB);
+                }
             }
         } catch (IOException ignored) {
             // /proc is missing or mounted with hidepid. Omit the memory metric.

@@ -7,7 +7,6 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
@@ -109,10 +108,6 @@ public record Assessment(
             /** etcd works despite the fault. */
             MINOR
         }
-    }
-
-    public Quorum quorum() {
-        return cluster.quorum();
     }
 
     /** Returns whether this host provably cannot be a member with the data that it has. */

@@ -10,11 +10,11 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
+import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
-import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
@@ -117,10 +117,6 @@ record Evidence(
 
     ClusterView cluster() {
         return observation.cluster();
-    }
-
-    ClusterView target() {
-        return context.target();
     }
 
     List<Member> members() {

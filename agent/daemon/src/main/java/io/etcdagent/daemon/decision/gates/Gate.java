@@ -67,11 +67,6 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
         return results.size() == 1 && results.get(0).is(id);
     }
 
-    /** Returns the gate names, separated by commas. */
-    public static String joinNames(List<GateView> results) {
-        return results.stream().map(GateView::name).collect(Collectors.joining(", "));
-    }
-
     /**
      * Returns the name and evidence of each root cause on one line, for logs and progress messages. The text consists
      * of complete sentences.

@@ -58,13 +58,6 @@ public final class AtomicFile {
         }
     }
 
-    /** Deletes the file durably, if it exists. */
-    public void remove() throws IOException {
-        if (Files.deleteIfExists(path)) {
-            syncParent(path);
-        }
-    }
-
     /**
      * Renames the file by appending the suffix and the first unused number. Never replaces an existing file.
      *

@@ -167,7 +167,7 @@ public record ClusterView(
             return status.isPresent() && status.get().isLeader();
         }
 
-        MemberObservation withStatus(MemberStatus newStatus) {
+        public MemberObservation withStatus(MemberStatus newStatus) {
             return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
         }
 

@@ -176,12 +176,7 @@ public final class HealthMonitor implements AutoCloseable {
      *
      * @param interval the delay between the end of one check and the start of the next
      */
-    public HealthMonitor(
-            ClusterProbe probe,
-            EtcdUnit unit,
-            HealthReporter reporter,
-            Duration interval,
-            Time time) {
+    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, HealthReporter reporter, Duration interval, Time time) {
         this.probe = probe;
         this.unit = unit;
         this.reporter = reporter;
@@ -410,8 +405,7 @@ public final class HealthMonitor implements AutoCloseable {
 
     private HealthObservation toObservation(UnitStatus unitStatus, ClusterView cluster) {
         logIfChanged(cluster);
-        return new HealthObservation(
-                cluster, unitStatus.state(), unitStatus.failure(), time.now());
+        return new HealthObservation(cluster, unitStatus.state(), unitStatus.failure(), time.now());
     }
 
     private void logIfChanged(ClusterView view) {

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
 import java.time.Instant;
 import java.util.Optional;
 
@@ -14,10 +13,7 @@ import java.util.Optional;
  * @param observedAt the wall-clock time at which the check finished, for display only
  */
 public record HealthObservation(
-        ClusterView cluster,
-        Optional<UnitState> unit,
-        Optional<UnitException> unitFailure,
-        Instant observedAt) {
+        ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
 
     /** Returns an empty observation that reports the given reason. */
     static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {

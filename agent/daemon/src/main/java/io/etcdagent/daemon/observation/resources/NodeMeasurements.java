@@ -32,11 +32,6 @@ public record NodeMeasurements(
         Optional<ProcessStats> process,
         long timestampNanos) {
 
-    /** Returns the latest scrape, or empty if it failed. */
-    public Optional<EtcdMetrics> latestEtcdMetrics() {
-        return etcdMetrics.isEmpty() ? Optional.empty() : Optional.of(etcdMetrics.get(etcdMetrics.size() - 1));
-    }
-
     /**
      * The space on a directory's file system.
      *

@@ -2,66 +2,37 @@ package io.etcdagent.daemon.observation.rollback;
 
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
-import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.etcd.client.ClusterId;
-import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.KeyValue;
-import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.etcd.coordination.ValueFormat;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.LogLine;
-import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.daemon.host.time.DedupLogger;
-import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import java.net.URI;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
-import java.util.function.Predicate;
-import java.util.function.Supplier;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
-import io.etcdagent.daemon.observation.cluster.StateFile;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 
 /**
  * Reads and publishes the agents' high-water records in etcd, and reads the operator's acceptance. Any etcd client can
@@ -93,8 +64,7 @@ public final class HighWaterRecords {
      * @param obsolete the records of members that are no longer listed
      * @param unsupportedKeys the records that a newer agent may have written
      */
-    record Records(
-            Map<MemberId, PersistedState> current, List<KeyValue> obsolete, List<String> unsupportedKeys) {}
+    record Records(Map<MemberId, PersistedState> current, List<KeyValue> obsolete, List<String> unsupportedKeys) {}
 
     private final EtcdConnections connections;
     private final String keyPrefix;
@@ -146,14 +116,18 @@ public final class HighWaterRecords {
         return ValueFormat.strict(PersistedState.class, (value, name) -> validateRecord(value, name, now));
     }
 
-    private static void validateRecord(PersistedState state, String name, Instant now) throws FieldRules.InvalidFieldException {
+    private static void validateRecord(PersistedState state, String name, Instant now)
+            throws FieldRules.InvalidFieldException {
         require("clusterId", FieldRules.isHexId(state.clusterId()));
         require("memberId", FieldRules.isHexId(name) && name.equals(state.memberId()));
         require("invocationId", FieldRules.isLine(state.invocationId()));
         require("localMark", FieldRules.isLine(state.localMark().observedAt()));
         require("rollbacks", state.rollbacks().stream().allMatch(Loss::isValid));
         require("lostWrites", state.lostWrites() == null || state.lostWrites().isValid());
-        require("acceptance", state.acceptance() == null || isValidGeneration(state.acceptance().generation(), now));
+        require(
+                "acceptance",
+                state.acceptance() == null
+                        || isValidGeneration(state.acceptance().generation(), now));
     }
 
     private static ValueFormat<Acceptance> acceptanceFormat(Instant now) {
@@ -230,8 +204,7 @@ public final class HighWaterRecords {
      * Deletes the record of a replaced member. Requires a confirmed member list, because if the member still exists,
      * its agent would recreate the record.
      */
-    static void deleteRecord(KeyValue entry, HealthObservation observation, EtcdFailover etcd)
-            throws EtcdException {
+    static void deleteRecord(KeyValue entry, HealthObservation observation, EtcdFailover etcd) throws EtcdException {
         if (!observation.cluster().isListStale()) {
             etcd.commit(
                     Transaction.begin()
@@ -261,10 +234,12 @@ public final class HighWaterRecords {
      *
      * @param published the member's valid record among the entries, or {@link PersistedState#EMPTY}
      */
-    void publish(MemberId id, PersistedState current, PersistedState published, List<KeyValue> entries, EtcdFailover etcd)
+    void publish(
+            MemberId id, PersistedState current, PersistedState published, List<KeyValue> entries, EtcdFailover etcd)
             throws EtcdException {
         Optional<KeyValue> localEntry = findEntry(entries, key(id));
-        if (localEntry.isPresent() && recordFormat(time.now()).tryRead(localEntry.get()).isEmpty()) {
+        if (localEntry.isPresent()
+                && recordFormat(time.now()).tryRead(localEntry.get()).isEmpty()) {
             return;
         }
         boolean findingsChanged = !current.rollbacks().equals(published.rollbacks())

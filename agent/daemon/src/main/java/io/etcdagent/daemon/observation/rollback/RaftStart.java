@@ -1,67 +1,12 @@
 package io.etcdagent.daemon.observation.rollback;
 
-import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
-
-import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.etcd.client.ClusterId;
-import io.etcdagent.daemon.etcd.client.EtcdConnection;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
-import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.EtcdFailover;
-import io.etcdagent.daemon.etcd.client.KeyValue;
-import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.client.Transaction;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
-import io.etcdagent.daemon.etcd.coordination.FieldRules;
-import io.etcdagent.daemon.etcd.coordination.ValueFormat;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.LogLine;
-import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.daemon.host.time.DedupLogger;
-import io.etcdagent.daemon.host.time.Loop;
-import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
-import java.net.URI;
-import java.nio.file.Path;
-import java.time.Duration;
-import java.time.Instant;
-import java.time.temporal.ChronoUnit;
-import java.util.ArrayList;
-import java.util.HashMap;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import java.util.List;
-import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
-import java.util.TreeMap;
-import java.util.TreeSet;
-import java.util.function.Predicate;
-import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
-import io.etcdagent.daemon.observation.cluster.StateFile;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 
 /**
  * The on-disk state that Raft logs at startup, before contacting other members. etcd 3.3 to 3.7 log it at info

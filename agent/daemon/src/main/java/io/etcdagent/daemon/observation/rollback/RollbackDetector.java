@@ -3,9 +3,7 @@ package io.etcdagent.daemon.observation.rollback;
 import static io.etcdagent.daemon.observation.rollback.HighWaterRecords.CALL_TIMEOUT;
 import static io.etcdagent.daemon.observation.rollback.HighWaterRecords.reportedRollback;
 import static io.etcdagent.daemon.observation.rollback.HighWaterRecords.unacceptedLostWrites;
-import io.etcdagent.daemon.observation.rollback.HighWaterRecords.Records;
 
-import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
@@ -15,28 +13,29 @@ import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.client.Transaction;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
-import io.etcdagent.daemon.etcd.coordination.FieldRules;
-import io.etcdagent.daemon.etcd.coordination.ValueFormat;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.DedupLogger;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
-import java.net.URI;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
+import io.etcdagent.daemon.observation.cluster.StateFile;
+import io.etcdagent.daemon.observation.rollback.HighWaterRecords.Records;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.Instant;
-import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -48,23 +47,10 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
-import io.etcdagent.daemon.observation.cluster.StateFile;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 
 /**
  * Detects rolled-back disks, for example after a host was restored from an old image.
@@ -287,7 +273,8 @@ public final class RollbackDetector implements AutoCloseable {
             return view;
         }
         MemberList list = view.members().orElseThrow();
-        Optional<Acceptance> stored = store.readAcceptance(view.servingEndpoints().get(0))
+        Optional<Acceptance> stored = store.readAcceptance(
+                        view.servingEndpoints().get(0))
                 .filter(candidate -> candidate.generation() > acceptedGeneration());
         if (stored.isPresent() || (behind && !isLocalFinding(state.lostWrites()))) {
             mutex.run(() -> {
@@ -378,7 +365,8 @@ public final class RollbackDetector implements AutoCloseable {
                 other.servingEndpoints().stream().map(connections::get).toList();
         List<KeyValue> entries;
         try {
-            entries = store.readEntries(essentialKeys(list.members()), new EtcdFailover(() -> voters, CALL_TIMEOUT, time::nanos));
+            entries = store.readEntries(
+                    essentialKeys(list.members()), new EtcdFailover(() -> voters, CALL_TIMEOUT, time::nanos));
         } catch (EtcdException e) {
             log.debug("Cannot read the high-water marks of another cluster: {}", e.getMessage());
             return DataLoss.NONE;
@@ -727,7 +715,8 @@ public final class RollbackDetector implements AutoCloseable {
             return Optional.empty();
         } catch (EtcdException e) {
             marks = withLocalMark(Map.of());
-            return Optional.of("Cannot synchronize the high-water marks under " + store.keyPrefix() + ": " + e.getMessage());
+            return Optional.of(
+                    "Cannot synchronize the high-water marks under " + store.keyPrefix() + ": " + e.getMessage());
         }
     }
 

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.api.metrics;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
@@ -9,15 +8,11 @@ import io.etcdagent.daemon.backup.Backups.BackupStatus;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.client.CertificateInfo;
-import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.operation.PendingWork;
@@ -40,9 +35,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalDouble;
 import java.util.OptionalLong;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;

@@ -281,7 +281,7 @@ final class RepairPlannerTest {
         if (command.equals("start")
                 && (state.needsNewData()
                         || (world.incident() == Incident.LOST_WRITES
-                                && state.quorum() == Quorum.SERVING
+                                && state.cluster().quorum() == Quorum.SERVING
                                 && world.isListed())
                         || state.cluster().successor().isPresent()
                         || state.uniqueWrites().level() == Level.CERTAIN)) {

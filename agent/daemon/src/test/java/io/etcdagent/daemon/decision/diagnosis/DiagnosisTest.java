@@ -340,7 +340,7 @@ final class DiagnosisTest {
                     .cluster(cluster -> cluster.unreachable(1, liveness)
                             .unreachable(2, liveness)
                             .unreachable(3));
-            assertEquals(Quorum.UNREACHABLE, fixture.assess().quorum());
+            assertEquals(Quorum.UNREACHABLE, fixture.assess().cluster().quorum());
             assertEquals(
                     RepairAction.DIAGNOSE,
                     assertFindings(List.of(NO_QUORUM), fixture).action());
@@ -350,6 +350,7 @@ final class DiagnosisTest {
                 healthy()
                         .cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3))
                         .assess()
+                        .cluster()
                         .quorum());
     }
 

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport.PeerSettings;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.GateView;
 import java.util.List;
 import java.util.Optional;
@@ -64,7 +65,7 @@ final class PeerUrlGatesTest {
             String description, ClusterFixture cluster, PreflightReport preflight, String expected) {
         List<GateView> gates = PeerUrlGates.check(cluster.stopContext(), preflight, Set.of());
 
-        assertEquals(expected, Gate.joinNames(GateView.rootCauses(Gate.failed(gates))));
+        assertEquals(expected, GateNames.join(GateView.rootCauses(Gate.failed(gates))));
     }
 
     private static PreflightReport preflight(int address, boolean listening, Kind... findings) {

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -95,7 +96,7 @@ class RebuildGatesTest {
 
     private GateView assertHardFailure(GateId gate) {
         List<GateView> failedGates = failedGates(Gate.overridable(RebuildGates.GATES));
-        assertEquals(gate.wireName(), Gate.joinNames(failedGates));
+        assertEquals(gate.wireName(), GateNames.join(failedGates));
         return failedGates.get(0);
     }
 
@@ -223,7 +224,7 @@ class RebuildGatesTest {
     void dataSource_unreadable_fails() {
         source = DataSource.unreadable("There is no usable data: /data does not exist.");
 
-        assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinNames(failedGates(Set.of())));
+        assertEquals(GateId.DATA_SOURCE.wireName(), GateNames.join(failedGates(Set.of())));
         assertHardFailure(GateId.DATA_SOURCE);
     }
 

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.decision.gates.StopGates.StopContext;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
@@ -152,6 +153,6 @@ final class RemovalGatesTest {
         StopContext inputs = cluster.stopContext();
         RemovalContext context =
                 new RemovalContext(cluster.cluster(), member, inputs.lock(), inputs.record(), "etcd.service");
-        return Gate.joinNames(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));
+        return GateNames.join(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));
     }
 }

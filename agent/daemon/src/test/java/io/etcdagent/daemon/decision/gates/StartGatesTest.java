@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
@@ -116,7 +117,7 @@ class StartGatesTest extends AbstractGatesTest {
     }
 
     private void assertMismatch(GateId gate, ClusterFixture cluster) {
-        assertEquals(gate.wireName(), Gate.joinNames(failedGates(cluster)));
+        assertEquals(gate.wireName(), GateNames.join(failedGates(cluster)));
         assertTrue(StartGates.isMismatch(failedGates(cluster)));
     }
 
@@ -154,7 +155,7 @@ class StartGatesTest extends AbstractGatesTest {
         assertEquals(List.of(), failedGates(ClusterFixture.withLeader(3, 2).reportsLearner(1)));
         assertEquals(
                 "applied-caught-up",
-                Gate.joinNames(failedGates(
+                GateNames.join(failedGates(
                         ClusterFixture.withLeader(3, 2).reportsLearner(1).applied(1, 5))));
     }
 

@@ -34,17 +34,6 @@ class AtomicFileTest {
     }
 
     @Test
-    void remove_deletesFile() throws IOException {
-        file().remove();
-        file().write("first");
-
-        file().remove();
-
-        assertEquals(Optional.empty(), file().read());
-        assertEquals(List.of(), entries());
-    }
-
-    @Test
     void write_partialTemporaryFile_isIgnoredAndReplaced() throws IOException {
         file().write("complete");
         Files.writeString(directory.resolve("state.json.new"), "partial content");

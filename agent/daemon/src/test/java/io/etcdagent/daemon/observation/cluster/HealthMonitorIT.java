@@ -2,11 +2,9 @@ package io.etcdagent.daemon.observation.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.host.systemd.BootId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -16,8 +14,6 @@ import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.testing.FakeUnit;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
-import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;

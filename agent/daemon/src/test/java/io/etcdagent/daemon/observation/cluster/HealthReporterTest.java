@@ -19,8 +19,6 @@ import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
-import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
@@ -294,5 +292,4 @@ class HealthReporterTest {
         assertEquals(id(1).hex(), report.node().memberId());
         assertEquals(clusterId, report.cluster().id());
     }
-
 }

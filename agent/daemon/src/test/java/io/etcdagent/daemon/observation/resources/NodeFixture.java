@@ -213,8 +213,7 @@ final class NodeFixture {
 
     private static EtcdMetrics metrics(Duration timestamp, Histogram fsyncs, Histogram commits, double leaderChanges) {
         OptionalDouble absent = OptionalDouble.empty();
-        return new EtcdMetrics(
-                timestamp.toNanos(), fsyncs, commits, leaderChanges, absent, absent, false);
+        return new EtcdMetrics(timestamp.toNanos(), fsyncs, commits, leaderChanges, absent, absent, false);
     }
 
     private static Histogram histogram(long fast, long slow) {

@@ -67,7 +67,7 @@ class NodeMonitorIT {
             NodeMeasurements measurements = monitor.latest().orElseThrow();
             assertEquals(Optional.empty(), measurements.etcdMetricsFailure());
             assertEquals(2, measurements.etcdMetrics().size());
-            EtcdMetrics latest = measurements.latestEtcdMetrics().orElseThrow();
+            EtcdMetrics latest = measurements.etcdMetrics().get(1);
             assertEquals(1, latest.leaderChanges());
             EtcdMetrics.Histogram fsyncs =
                     latest.walFsync().since(measurements.etcdMetrics().get(0).walFsync());
@@ -98,7 +98,7 @@ class NodeMonitorIT {
             NodeMeasurements measurements = measureOnce(sources(List.of(endpoint), List.of(), List.of()));
 
             assertEquals(Optional.empty(), measurements.etcdMetricsFailure());
-            EtcdMetrics metrics = measurements.latestEtcdMetrics().orElseThrow();
+            EtcdMetrics metrics = measurements.etcdMetrics().get(0);
             assertEquals(1, metrics.leaderChanges());
             assertFalse(metrics.walFsync().buckets().isEmpty());
             assertFalse(metrics.backendCommit().buckets().isEmpty());

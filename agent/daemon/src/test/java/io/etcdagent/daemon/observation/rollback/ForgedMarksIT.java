@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.observation.rollback;
 
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.RollbackDetectorFixture;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
