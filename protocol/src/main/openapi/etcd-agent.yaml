@@ -1136,24 +1136,6 @@ components:
         ageMillis: { type: integer, format: int64, description: The age of the report when the response was sent. }
         stale: { type: boolean, description: Whether the latest check is too old for the verdicts to be trusted. }
         agentVersion: { type: string }
-        externalChange: { $ref: "#/components/schemas/ExternalChange" }
-
-    ExternalChangeKind:
-      description: |
-        - rebooted: the host rebooted and etcd started again.
-        - restarted: etcd was restarted.
-        - stopped: etcd was stopped or exited, and is not running.
-      type: string
-      x-extensible-enum: [rebooted, restarted, stopped]
-
-    ExternalChange:
-      description: The latest start or stop of the etcd unit that this agent did not cause.
-      type: object
-      required: [kind, detectedAt, message]
-      properties:
-        kind: { $ref: "#/components/schemas/ExternalChangeKind" }
-        detectedAt: { type: string, format: date-time, description: The time at which the agent detected the change. }
-        message: { type: string, description: A one-line description. }
 
     UnitView:
       description: The unit that runs etcd on this node.
@@ -1239,16 +1221,56 @@ components:
       description: The gate names of this version. Later versions may add more, so `GateView.name` is not restricted to these values.
       type: string
       x-extensible-enum:
-        [unit-state, cluster-reachable, all-members-started, others-healthy, quorum-after-stop, no-alarm,
-         no-learner-joining, one-leader, caught-up, stable-quorum,
-         no-other-disruption, lock-available, same-member, peer-tls, disk-space, no-snapshot,
-         preflight, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
-         settled, member-identified, member-dead, etcd-binary, data-directory,
-         not-a-member, can-add-learner, unique-member, peer-connectivity, no-quorum,
-         data-source, intact-data, loss-accepted, host-lost, remaining-quorum, peer-url,
-         peer-listener, nospace-active, no-other-alarm,
-         all-members-healthy, lock-free, all-agents-running, hook-runnable, cluster-key,
-         no-other-rollout, upgrade-path, all-hosts-checked, settings-supported, no-v2-data, stored-members]
+        - unit-state
+        - cluster-reachable
+        - all-members-started
+        - others-healthy
+        - quorum-after-stop
+        - no-alarm
+        - no-learner-joining
+        - one-leader
+        - caught-up
+        - stable-quorum
+        - no-other-disruption
+        - lock-available
+        - same-member
+        - peer-tls
+        - disk-space
+        - no-snapshot
+        - preflight
+        - unit-active
+        - restarted
+        - local-linearizable-read
+        - applied-caught-up
+        - same-members
+        - data-not-behind
+        - settled
+        - member-identified
+        - member-dead
+        - etcd-binary
+        - data-directory
+        - not-a-member
+        - can-add-learner
+        - unique-member
+        - peer-connectivity
+        - no-quorum
+        - data-source
+        - intact-data
+        - loss-accepted
+        - host-lost
+        - peer-url
+        - peer-listener
+        - nospace-active
+        - all-members-healthy
+        - all-agents-running
+        - hook-runnable
+        - cluster-key
+        - no-other-rollout
+        - upgrade-path
+        - all-hosts-checked
+        - settings-supported
+        - no-v2-data
+        - stored-members
 
     RetryOption:
       description: An etcd-agentctl option that lets the same command pass a gate.

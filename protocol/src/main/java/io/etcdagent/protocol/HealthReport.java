@@ -136,7 +136,6 @@ public record HealthReport(
      * @param memberId the local member ID, or null until the member has responded once
      * @param ageMillis the age of the report when the response was sent, measured with a monotonic clock
      * @param stale whether the latest check is too old for the verdicts to be trusted
-     * @param externalChange the latest start or stop of the etcd unit that this agent did not cause, if any
      */
     @Json
     public record NodeHealth(
@@ -149,8 +148,7 @@ public record HealthReport(
             String checkedAt,
             long ageMillis,
             boolean stale,
-            String agentVersion,
-            @Nullable ExternalChange externalChange) {}
+            String agentVersion) {}
 
     /**
      * The unit that runs etcd on this node.
@@ -176,20 +174,6 @@ public record HealthReport(
         public boolean isDown() {
             return !activeState.equals("active") && !activeState.equals("unknown");
         }
-    }
-
-    /** A start or stop of the local etcd that the agent did not cause. */
-    @Json
-    public record ExternalChange(ExternalChangeKind kind, String detectedAt, String message) {}
-
-    /** The type of an {@link ExternalChange}. */
-    public enum ExternalChangeKind implements WireEnum {
-        /** The host rebooted and etcd started again. */
-        REBOOTED,
-        /** A new invocation of etcd replaced the previous one. */
-        RESTARTED,
-        /** The previous invocation ended and no new one has started. */
-        STOPPED
     }
 
     /**

@@ -66,5 +66,11 @@ public enum Phase implements WireEnum {
      * Disarm the rescue timer, remove the disruption record and release the restart lock. When clearing NOSPACE, disarm
      * the alarms.
      */
-    CLEANUP
+    CLEANUP;
+
+    /**
+     * The last phase of a stop or a guarded job, in which etcd may stay down until it is started explicitly. It shares
+     * its value with {@link #HOOK}, because agents of version 0.1.0 reject a record with any other.
+     */
+    public static final Phase STOPPED = HOOK;
 }

@@ -13,7 +13,6 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -184,11 +183,6 @@ final class HealthCommands {
         } else if (unit.since() != null) {
             // If the unit is down, the node's reasons already include its state.
             lines.add("Unit " + unit.name() + " last changed state at " + unit.since() + formatPid(unit));
-        }
-        ExternalChange externalChange = node.externalChange();
-        if (externalChange != null) {
-            lines.add(
-                    Color.YELLOW.apply("Detected at " + externalChange.detectedAt() + ": ") + externalChange.message());
         }
         return lines;
     }

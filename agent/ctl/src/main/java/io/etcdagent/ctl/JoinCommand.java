@@ -22,8 +22,7 @@ import picocli.CommandLine.Parameters;
                     + " as a learner and is promoted once it has caught up. Old data is moved aside, and a failed join is undone.",
             "This is also how a host returns to a cluster that was rebuilt, restored or forked without it.",
             "With --replace, a dead member is removed first. A live member is removed last, after the new one has been verified.",
-            "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss.",
-            "Gates that can be overridden: host-lost, no-alarm, preflight, settled."
+            "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss."
         },
         footer = {
             "  etcd-agentctl join https://10.0.0.1:2379 --dry-run",

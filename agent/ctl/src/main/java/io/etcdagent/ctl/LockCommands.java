@@ -156,7 +156,7 @@ final class LockCommands {
     static List<String> formatDisruption(DisruptionView disruption) {
         String state = switch (disruption.kind()) {
             case STOP ->
-                disruption.phase() == Phase.HOOK ? "is stopped for maintenance" : "is being stopped for maintenance";
+                disruption.phase() == Phase.STOPPED ? "is stopped for maintenance" : "is being stopped for maintenance";
             case GUARD -> "is under maintenance";
             case RESTART -> "is being restarted";
             case START -> "is being started";

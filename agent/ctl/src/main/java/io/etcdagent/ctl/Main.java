@@ -11,8 +11,10 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.StandardOutput;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Durations;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
@@ -28,15 +30,18 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Help;
 import picocli.CommandLine.IHelpSectionRenderer;
 import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.Model.UsageMessageSpec;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.TypeConversionException;
@@ -162,6 +167,9 @@ public final class Main {
         COMMANDS.forEach((name, command) -> {
             if (names.contains(name)) {
                 commandLine.addSubcommand(name, command.get());
+                listOverridableGates(
+                        name,
+                        Objects.requireNonNull(commandLine.getSubcommands().get(name)));
             }
         });
         shortenHelp(commandLine);
@@ -174,6 +182,19 @@ public final class Main {
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
                 .setExecutionStrategy(this::execute)
                 .setParameterExceptionHandler((e, arguments) -> report(e));
+    }
+
+    /** The command of an operation has the name of its kind. */
+    private static void listOverridableGates(String name, CommandLine command) {
+        for (OperationKind kind : OperationKind.values()) {
+            if (kind.wireName().equals(name) && command.getCommandSpec().findOption("--override") != null) {
+                UsageMessageSpec usage = command.getCommandSpec().usageMessage();
+                String gates =
+                        "Gates that can be overridden: " + String.join(", ", GateId.overridableNames(kind)) + ".";
+                usage.description(Stream.concat(Stream.of(usage.description()), Stream.of(gates))
+                        .toArray(String[]::new));
+            }
+        }
     }
 
     /** Lists the global options only in the top-level help, after the groups of commands. */

@@ -41,8 +41,7 @@ final class MembershipCommands {
                 "Transfers leadership, removes the member permanently, stops etcd and moves its data aside. etcd is then"
                         + " blocked from starting until this host joins a cluster again, so it cannot create a new"
                         + " cluster by accident. Also use this to clean up a host whose member was already removed.",
-                "Refused for the last voter, or if the remaining members would have no quorum.",
-                "Gates that can be overridden: others-healthy, no-alarm, caught-up."
+                "Refused for the last voter, or if the remaining members would have no quorum."
             },
             footer = {"  etcd-agentctl leave --dry-run", "  etcd-agentctl leave --reason 'host retired'"})
     static final class LeaveCommand extends MembershipCommand {
@@ -66,8 +65,7 @@ final class MembershipCommands {
                         + " be restarted again. To remove a running member, run 'etcd-agentctl leave' on its"
                         + " host.",
                 "Refused if the member is responding. A powered-off host is indistinguishable from a partitioned"
-                        + " one. Use --override host-lost to confirm that the host is permanently lost.",
-                "Gates that can be overridden: host-lost."
+                        + " one. Use --override host-lost to confirm that the host is permanently lost."
             },
             footer = {
                 "  etcd-agentctl remove etcd-3 --dry-run",
@@ -96,9 +94,7 @@ final class MembershipCommands {
                 "First update the address in etcd's settings and peer certificate. This command then copies"
                         + " initial-advertise-peer-urls to the member list and restarts etcd. The member may be running, stopped or partitioned from its peers.",
                 "The update needs a quorum, so change one host at a time. In a cluster of one or two members, use"
-                        + " --allow-outage.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum,"
-                        + " peer-listener, preflight, settled."
+                        + " --allow-outage."
             },
             footer = {
                 "  etcd-agentctl update-peer-url --dry-run",

@@ -77,8 +77,7 @@ final class OperationCommands {
                 "Waits for the restart lock, checks the gates, transfers leadership, restarts"
                         + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
-                        + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, preflight, settled."
+                        + " --allow-outage. To check in advance, run 'etcd-agentctl gates'."
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
@@ -112,8 +111,7 @@ final class OperationCommands {
                 "Until you run 'start', no other member can be stopped, and 'etcd-agentctl health' shows the reason"
                         + " on all nodes. If the host reboots, etcd may start automatically, but you must still run 'start' before another member can be restarted.",
                 "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
-                        + " its data. Re-enable it when you are done.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum."
+                        + " its data. Re-enable it when you are done."
             },
             footer = {"  etcd-agentctl stop --dry-run", "  etcd-agentctl stop --reason 'memory upgrade'"})
     static final class StopCommand extends StoppingCommand {
@@ -133,8 +131,7 @@ final class OperationCommands {
                 "Refused if it is unsafe to start etcd: the data is missing, force-new-cluster is set, or the etcd version"
                         + " is incompatible with the cluster. If the data is lost, run 'recover'"
                         + " instead, which also"
-                        + " ends the maintenance.",
-                "Gates that can be overridden: no-alarm, settled."
+                        + " ends the maintenance."
             },
             footer = {"  etcd-agentctl start", "  etcd-agentctl start --settle 30s"})
     static final class StartCommand extends OperationCommand {
@@ -156,8 +153,7 @@ final class OperationCommands {
             description = {
                 "Shrink the database file by releasing unused space",
                 "The member is unresponsive while etcd rewrites the file, so the same lock and gates apply as for a"
-                        + " restart. To see how much space is unused, compare DB SIZE and IN USE in 'etcd-agentctl members'.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
+                        + " restart. To see how much space is unused, compare DB SIZE and IN USE in 'etcd-agentctl members'."
             },
             footer = {
                 "  etcd-agentctl defragment --dry-run",
@@ -198,8 +194,7 @@ final class OperationCommands {
                 "The old member is removed permanently. Refused while the local member is responding (run 'stop' first),"
                         + " while another member is unhealthy, or without quorum (see 'rebuild'). If"
                         + " the member was stopped for maintenance, the recovery also ends the maintenance.",
-                "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss.",
-                "Gates that can be overridden: no-alarm, preflight, settled."
+                "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss."
             },
             footer = {
                 "  etcd-agentctl recover --dry-run",
@@ -235,8 +230,7 @@ final class OperationCommands {
                         + " To restore a backup into a healthy cluster, first stop etcd on the"
                         + " other hosts.",
                 "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
-                        + " the installed etcd is too old to support this.",
-                "Gates that can be overridden: intact-data, no-alarm, preflight, settled."
+                        + " the installed etcd is too old to support this."
             },
             footer = {
                 "  etcd-agentctl rebuild --dry-run",

@@ -61,7 +61,7 @@ final class ResponseFixtures {
     }
 
     static NodeHealth node(Verdict verdict, List<String> reasons, UnitView unit, boolean stale) {
-        return new NodeHealth("1f", "etcd-1", "host1", verdict, reasons, unit, STARTED_AT, 12, stale, "0.1.0", null);
+        return new NodeHealth("1f", "etcd-1", "host1", verdict, reasons, unit, STARTED_AT, 12, stale, "0.1.0");
     }
 
     static HealthReport healthyReport() {

@@ -1,240 +1,704 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.api.AgentRoutes;
-import io.etcdagent.daemon.api.http.HttpServer;
-import io.etcdagent.daemon.api.http.LoopbackListener;
-import io.etcdagent.daemon.api.http.Router.Route;
+import static io.etcdagent.daemon.observation.cluster.ClusterAccess.CALL_TIMEOUT;
+
+import io.etcdagent.daemon.api.AgentApi;
+import io.etcdagent.daemon.api.DataApi;
+import io.etcdagent.daemon.api.HealthApi;
+import io.etcdagent.daemon.api.LockApi;
+import io.etcdagent.daemon.api.OperationsApi;
+import io.etcdagent.daemon.api.RolloutsApi;
 import io.etcdagent.daemon.api.http.TlsListener;
-import io.etcdagent.daemon.api.http.UnixListener;
-import io.etcdagent.daemon.api.watchdog.StatusLine;
-import io.etcdagent.daemon.api.watchdog.SystemdNotifier;
-import io.etcdagent.daemon.api.watchdog.Watchdog;
+import io.etcdagent.daemon.api.metrics.AgentMetrics;
+import io.etcdagent.daemon.api.metrics.EventCounters;
+import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.backup.BackupHooks;
+import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.config.AgentConfig;
-import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.ConfigTracker;
-import io.etcdagent.daemon.decision.nextstart.HostPreflight;
+import io.etcdagent.daemon.config.KeySpace;
+import io.etcdagent.daemon.config.SelfRestart;
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.DataInspector;
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+import io.etcdagent.daemon.decision.diagnosis.Diagnostics;
+import io.etcdagent.daemon.decision.diagnosis.DiskReader;
+import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
+import io.etcdagent.daemon.decision.nextstart.PendingRestartCheck;
+import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
 import io.etcdagent.daemon.etcd.client.ClientTls;
-import io.etcdagent.daemon.etcd.client.Credentials;
-import io.etcdagent.daemon.etcd.client.EtcdLogin;
-import io.etcdagent.daemon.etcd.client.GrpcConnections;
-import io.etcdagent.daemon.etcd.client.TlsFiles;
-import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.host.files.StateDirectory;
-import io.etcdagent.daemon.host.systemd.BootId;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.keyspace.DataReader;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterAccess;
+import io.etcdagent.daemon.observation.cluster.ClusterProbe;
+import io.etcdagent.daemon.observation.cluster.ClusterProbe.BootstrapPeers;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConnectivityMonitor;
+import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
+import io.etcdagent.daemon.observation.cluster.HealthMonitor;
+import io.etcdagent.daemon.observation.cluster.HealthReporter;
+import io.etcdagent.daemon.observation.cluster.MemberCache;
+import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.observation.cluster.NewConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
+import io.etcdagent.daemon.observation.resources.NodeMonitor;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.DisruptionUnlocker;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.Guard;
+import io.etcdagent.daemon.operation.HookRunner;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberLifecycle;
+import io.etcdagent.daemon.operation.OperationHistory;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.catalog.OperationCatalog;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.PeerCheck;
+import io.etcdagent.daemon.operation.replace.ReplacementServices;
+import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
+import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.operation.rollout.AuthorizationLedger;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
-import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
+import io.etcdagent.daemon.operation.rollout.DefragmentScheduler;
+import io.etcdagent.daemon.operation.rollout.EndedRollouts;
+import io.etcdagent.daemon.operation.rollout.HostChecks;
+import io.etcdagent.daemon.operation.rollout.RolloutAuthorizer;
+import io.etcdagent.daemon.operation.rollout.RolloutStore;
+import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.daemon.operation.rollout.UpgradeSteps;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.Notice;
+import java.net.URI;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.concurrent.ExecutorService;
 import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.stream.Stream;
 
-/** The daemon: {@link AgentServices} on a real host, with the API listeners and the systemd watchdog. */
-final class Agent implements AutoCloseable {
-
-    private static final Logger log = LoggerFactory.getLogger(Agent.class);
-
-    private final AgentConfig config;
-    private final Supplier<List<ConfigProblem>> configProblems;
-
-    private final Platform platform;
-    private final StateDirectory stateDirectory;
-    private final LocalState state;
-    private final ThreadPools threads;
-    private final Optional<ClientTls> tls;
-    private final LocalHost host;
-    private final AgentServices services;
-    private final List<Route> routes;
-
-    /** Empty unless the agent runs under systemd. */
-    private final Optional<Watchdog> watchdog;
-
-    // Set by start(), and read by request threads and the shutdown hook.
-    private volatile @Nullable TlsListener tlsListener;
-    private volatile @Nullable UnixListener unixListener;
-    private volatile @Nullable LoopbackListener metricsListener;
+/**
+ * The composition root: creates the agent's components in the order in which a decision flows through them, and starts
+ * and closes them. {@link Daemon} and the simulation both use this class, so the simulation tests the wiring, the
+ * timeouts, and the order of startup and shutdown that are shipped.
+ */
+public final class Agent implements AutoCloseable {
 
     /**
-     * Creates all components and loads the saved state. Nothing runs until {@link #start} is called.
+     * What the agent needs of its process, in addition to the {@link Platform}. The simulation replaces all of it.
      *
-     * @param configProblems the configuration problems to log after startup
-     * @param configLoader repeats the discovery of etcd's settings
+     * @param probeExecutor runs the parallel requests of a health check
+     * @param supervised whether systemd restarts the agent after it exits
+     * @param listenerError returns the TLS listener's error, if any, for the health report
      */
-    Agent(
-            AgentConfig config,
-            Supplier<List<ConfigProblem>> configProblems,
-            Supplier<ConfigReport> configLoader,
-            String version,
-            Platform platform)
-            throws IOException, UnitException {
-        this.config = config;
-        this.configProblems = configProblems;
-        this.platform = platform;
-        Time time = platform.time();
+    public record Host(
+            NodeIdentity identity,
+            EtcdUnit unit,
+            Hooks hooks,
+            BackupHooks backupHooks,
+            ClusterKey.Source clusterKey,
+            Preflight preflight,
+            BootIdSource bootIdSource,
+            OperationStore operationStore,
+            EtcdConnections connections,
+            Optional<ClientTls> tls,
+            ExecutorService probeExecutor,
+            boolean supervised,
+            Supplier<Optional<String>> listenerError) {}
 
-        // Lock the directory first, so that a second agent fails to start.
-        stateDirectory = StateDirectory.lock(config.stateDirectory());
-        EtcdUnit unit = platform.createUnit(config, stateDirectory);
-        state = LocalState.load(stateDirectory.path(), platform.createOperationStore(stateDirectory), time);
-        threads = new ThreadPools();
-        tls = config.tls().map(files -> new ClientTls(files, time::nanos));
-        Credentials credentials = new Credentials(
-                config.login(),
-                config.tls().flatMap(TlsFiles::cert),
-                config.keys().prefix());
-        ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
-        host = new LocalHost(
-                new NodeIdentity(readHostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
-                unit,
-                platform.createHooks(config, stateDirectory),
-                () -> ClusterKey.read(platform.clusterKeyFile()),
-                platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
-                BootId::read,
-                new GrpcConnections(
-                        threads.eventLoop,
-                        threads.socketType,
-                        threads.probeExecutor,
-                        tls,
-                        credentials,
-                        () -> configTracker.current().endpoint()),
-                threads.probeExecutor,
+    private final ConfigTracker configTracker;
+    private final AgentConfig config;
+    private final Platform platform;
+    private final Host host;
+    private final String hostName;
+    private final EtcdConnections connections;
+    private final Keys keys;
+    private final Time time;
+    private final EventCounters counters;
+
+    // Observation
+    private final RollbackDetector rollbacks;
+    private final ClusterAccess cluster;
+    private final LocalIdentity identity;
+    private final AgentRegistry registry;
+    private final OtherClusterDetector otherClusters;
+    private final ConnectivityMonitor connectivity;
+    private final NodeMonitor nodeMonitor;
+    private final DiskSpaceReports diskSpace;
+
+    // Decisions
+    private final PendingRestartCheck pendingRestart;
+    private final PreflightMonitor preflightMonitor;
+    private final ReplacementServices replacement;
+    private final HostAssessor assessor;
+
+    // Operations
+    private final Backups backups;
+    private final OperationServices services;
+    private final Operations operations;
+    private final Guard guard;
+    private final Rollouts rollouts;
+    private final Optional<DefragmentScheduler> defragmentScheduler;
+
+    // API
+    private final SelfRestart selfRestart;
+    private final AgentApi api;
+
+    /** Creates all components and loads their saved state. Nothing runs until {@link #start} is called. */
+    public Agent(ConfigTracker configTracker, Platform platform, Host host, Time time) {
+        this.configTracker = configTracker;
+        this.config = configTracker.current();
+        this.platform = platform;
+        this.host = host;
+        this.hostName = host.identity().host();
+        this.connections = host.connections();
+        this.keys = config.keys();
+        this.time = time;
+        counters = new EventCounters(time::nanos);
+
+        identity = new LocalIdentity(this::settings, this::latestView, hostName);
+        rollbacks = new RollbackDetector(
+                config.stateDirectory(),
+                host.unit(),
+                member -> identity.describeMismatch(member).isPresent(),
+                connections,
+                keys.highWaterMarks(),
+                hostName,
+                time);
+        cluster = newClusterAccess();
+        registry = newRegistry();
+        otherClusters = new OtherClusterDetector(
+                connections,
+                bootstrapPeers().clientUrls(),
+                cluster::latestView,
+                cluster::switchTo,
+                members -> cluster.preview(members, rollbacks::publishedLosses),
+                time);
+        connectivity = new ConnectivityMonitor(
+                connections,
+                platform.network().newHttpClient(host.tls(), time::nanos),
+                () -> cluster.sharedState().disruption().state(),
+                host.probeExecutor(),
+                time);
+        nodeMonitor = newNodeMonitor();
+        diskSpace = new DiskSpaceReports(
+                cluster.sharedState(),
+                keys,
+                this::freeDiskSpace,
+                cluster::latestView,
+                registry::lease,
+                config.healthInterval(),
                 time);
 
-        services = new AgentServices(
+        pendingRestart = new PendingRestartCheck(
+                host.unit(), this::readNextStart, platform::readProcess, config.stateDirectory(), time);
+        preflightMonitor = new PreflightMonitor(
+                this::rememberVolumes,
+                () -> runPreflight(latestView()),
+                pendingRestart::check,
+                cluster::latestView,
+                time);
+        replacement = newReplacementServices();
+        assessor = newAssessor();
+
+        backups = newBackups();
+        services = newOperationServices();
+        operations = newOperations();
+        guard = new Guard(services.localEtcd(), cluster.health(), services.coordination(), operations, time);
+        rollouts = newRollouts();
+        defragmentScheduler = config.defragmentWindow()
+                .map(window -> new DefragmentScheduler(window, rollouts, cluster::latestView, time));
+
+        // Exiting during an operation would force the next agent process to resume it.
+        selfRestart = new SelfRestart(
                 configTracker,
-                platform,
-                host,
-                state,
-                tls,
-                platform.createBackupHooks(config, stateDirectory, time),
-                platform.notifyEnvironment().socket().isPresent(),
-                () -> Optional.ofNullable(tlsListener).flatMap(TlsListener::error));
-        routes = new AgentRoutes(services.api()).routes();
-
-        watchdog = createWatchdog();
+                host.unit(),
+                cluster::latestView,
+                () -> host.supervised() && operations.current().isEmpty());
+        cluster.health().setUnitListener(selfRestart::onUnitState);
+        api = newApi();
     }
 
-    /** Reads the host name from the kernel, because a DNS lookup can hang. */
-    private static String readHostName() {
-        try {
-            return Files.readString(Path.of("/proc/sys/kernel/hostname"), StandardCharsets.UTF_8)
-                    .strip();
-        } catch (IOException e) {
-            return "localhost";
-        }
+    // ---- lifecycle ----
+
+    public void start() {
+        NewConnectionProbe newConnections = new NewConnectionProbe(
+                connections,
+                host.tls(),
+                config.member().flatMap(LocalMember::peerClientFiles).map(files -> new ClientTls(files, time::nanos)),
+                host.probeExecutor(),
+                time);
+        // These steps complete each health check, in this order.
+        cluster.health()
+                .start(
+                        (view, unit, onDemand) -> onDemand
+                                ? rollbacks.recheck(unit.map(state -> rollbacks.recheckStartup(view, state))
+                                        .orElse(view))
+                                : view,
+                        (view, unit, onDemand) -> switchToRestoredCluster(otherClusters.annotate(view)),
+                        (view, unit, onDemand) -> newConnections.apply(view, onDemand),
+                        (view, unit, onDemand) -> connectivity.annotate(view),
+                        (view, unit, onDemand) -> {
+                            preflightMonitor.onHealthCheck(view, unit);
+                            return guard.track(
+                                    view, cluster.sharedState().disruption().state());
+                        });
+        cluster.sharedState().start();
+        otherClusters.start();
+        connectivity.start();
+        nodeMonitor.start();
+        preflightMonitor.start();
+        rollbacks.start(cluster.health()::latestFull, cluster.sharedState(), config.healthInterval());
+        operations.start();
+        registry.start();
+        rollouts.start();
+        defragmentScheduler.ifPresent(DefragmentScheduler::start);
+        // These write to etcd under the registry's lease.
+        diskSpace.start();
+        backups.start();
     }
 
-    /** Blocks until the agent must exit so that systemd restarts it, and returns the reason as a sentence. */
-    String awaitRestartRequest() throws InterruptedException {
-        return services.selfRestart().await();
+    /** Stops all components, even after a partial start. Does not stop etcd. */
+    @Override
+    public void close() {
+        defragmentScheduler.ifPresent(DefragmentScheduler::close);
+        rollouts.close();
+        // An operation may still have to start etcd, so it must not wait for a backup on a hung disk.
+        operations.close();
+        backups.close();
+        diskSpace.close();
+        registry.close();
+        rollbacks.close();
+        preflightMonitor.close();
+        nodeMonitor.close();
+        connectivity.close();
+        otherClusters.close();
+        cluster.sharedState().close();
+        cluster.health().close();
     }
 
-    private Optional<Watchdog> createWatchdog() throws IOException {
-        SystemdNotifier.Environment systemd = platform.notifyEnvironment();
-        Map<String, Supplier<Duration>> timeSinceProgress = Map.of(
-                "health", () -> services.cluster().health().timeSinceProgress().minus(config.healthInterval()),
-                "operation", services.core().operations()::timeSinceProgress,
-                "rollout", services.core().rollouts()::timeSinceProgress,
-                "registry", services.cluster().registry()::timeSinceProgress);
-        return systemd.socket()
-                .map(socket -> new Watchdog(
-                        new SystemdNotifier(socket, threads.eventLoop)::send,
-                        systemd.watchdog(),
-                        threads.eventLoop,
-                        threads.workerExecutor,
-                        platform.stallTimeout(),
-                        timeSinceProgress,
-                        this::statusLine,
-                        host.time()));
+    // ---- observation ----
+
+    private ClusterAccess newClusterAccess() {
+        ClusterProbe probe = new ClusterProbe(
+                connections,
+                this::endpoint,
+                new MemberCache(config.stateDirectory(), time),
+                host.probeExecutor(),
+                time,
+                rollbacks::lossesIn,
+                bootstrapPeers());
+        HealthMonitor health = new HealthMonitor(
+                probe,
+                host.unit(),
+                new HealthReporter(host.identity(), maxObservationAge()),
+                config.healthInterval(),
+                time);
+        return new ClusterAccess(probe, health, connections, this::endpoint, keys, config.healthInterval(), time);
     }
 
-    /** Returns the line shown by {@code systemctl status}. */
-    private String statusLine() {
-        if (!services.cluster().health().hasChecked()) {
-            return "starting, waiting for the first health check";
-        }
-        return StatusLine.of(
-                services.api().health().health(),
-                services.core().operations().current(),
-                services.core().operations().pendingWork().message());
+    private BootstrapPeers bootstrapPeers() {
+        return config.member()
+                .map(member -> new BootstrapPeers(
+                        member.settings().name().value(),
+                        member.peerUrls(),
+                        member.initialPeerUrls(),
+                        member.guessPeerClientUrls(config.endpoint())))
+                .orElse(BootstrapPeers.NONE);
+    }
+
+    /** Returns the age at which a health observation is considered stale. */
+    private Duration maxObservationAge() {
+        return config.healthInterval().multipliedBy(3);
+    }
+
+    private AgentRegistry newRegistry() {
+        String startedAt = time.now().truncatedTo(ChronoUnit.SECONDS).toString();
+        Supplier<Optional<AgentView>> registration = () -> identity.confirmedNode()
+                .map(node -> new AgentView(
+                        node.member().hex(),
+                        node.memberName(),
+                        hostName,
+                        host.identity().agentVersion(),
+                        startedAt,
+                        host.clusterKey().find().map(ClusterKey::id).orElse(null)));
+        return new AgentRegistry(cluster.sharedState(), keys, CALL_TIMEOUT, registration, time);
+    }
+
+    private NodeMonitor newNodeMonitor() {
+        return new NodeMonitor(
+                () -> NodeMonitor.Sources.of(
+                        endpoint(),
+                        settings(),
+                        config.tls(),
+                        config.tlsListener()
+                                .map(TlsListener.Settings::certificates)
+                                .orElse(List.of())),
+                platform.network().newHttpClient(host.tls(), time::nanos),
+                cluster::latestView,
+                () -> cluster.health().latest().unit().map(UnitState::mainPid).orElse(0L),
+                config.thresholds(),
+                platform.nodeCheckInterval(),
+                time);
+    }
+
+    /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
+    private ClusterView switchToRestoredCluster(ClusterView view) {
+        rollbacks
+                .acceptedSuccessor(view)
+                .map(list -> PersistedMembers.of(list, view.localId(), time.now()))
+                .ifPresent(members -> cluster.requestSwitch(Optional.of(members)));
+        return view;
+    }
+
+    // ---- decisions ----
+
+    private PreflightReport runPreflight(ClusterView view) {
+        return host.operationStore().withoutExpectedFindings(host.preflight().check(view));
     }
 
     /**
-     * Starts the agent. The control socket is opened first, because the agent must not stop or start etcd unless
-     * operators can control it.
+     * Forgets a missing volume only if the member is healthy without it, which shows that its data was moved. An etcd
+     * that has started on the bare mount point may serve too, but a fresh health check detects that as a rollback.
      */
-    void start() throws IOException, UnitException {
-        tlsListener = config.tlsListener()
-                .map(settings -> new TlsListener(settings, routes, threads.streamExecutor, host.time()))
-                .orElse(null);
-        unixListener = UnixListener.open(
-                config.socket(),
-                routes,
-                HttpServer.Limits.local(),
-                threads.eventLoop,
-                threads.workerExecutor,
-                threads.observerExecutor,
-                threads.streamExecutor);
-        if (tlsListener != null) {
-            tlsListener.start();
-        }
-        // The control socket already serves requests, so readiness can be reported before the remaining steps.
-        watchdog.ifPresent(Watchdog::start);
-        metricsListener = config.metricsAddress()
-                .flatMap(address -> LoopbackListener.open(
-                        address,
-                        AgentRoutes.metrics(services.api().metrics()),
-                        threads.eventLoop,
-                        threads.workerExecutor))
-                .orElse(null);
-        platform.initializeUnit(
-                host.unit(), state.operationStore(), services.cluster().unitHistory());
-        services.core().start();
-        logConfigProblems();
-        log.info(
-                "Listening on {}, managing {} at {}",
-                config.socket(),
-                host.unit().name(),
-                config.endpoint());
+    private void rememberVolumes() {
+        settings()
+                .ifPresent(member -> Volumes.ofData(config.stateDirectory())
+                        .remember(member.settings().storageDirectories(), cluster::isLocalMemberHealthy));
     }
 
-    private void logConfigProblems() {
-        configProblems.get().forEach(problem -> log.warn("{}", problem.describe()));
-        tls.flatMap(ClientTls::error).ifPresent(error -> log.warn("Cannot connect to etcd over TLS: {}", error));
-        config.login().flatMap(EtcdLogin::error).ifPresent(error -> log.warn("{}", error));
+    private HostAssessor newAssessor() {
+        Diagnostics diagnostics = new Diagnostics(
+                host.identity(),
+                host.unit(),
+                () -> platform.discover(config.unit()).member().or(config::member),
+                host.operationStore()::lastOperation,
+                new DiskReader(LockTable.system(), time::nanos),
+                rollbacks::marks);
+        return new HostAssessor(
+                diagnostics,
+                cluster,
+                otherClusters,
+                replacement.inspector(),
+                this::runPreflight,
+                preflightMonitor::latestReport,
+                replacement.restoredData()::bestSource,
+                this::settings,
+                time);
     }
 
-    /** Stops the agent, even after a partial start. The listeners are closed first. Does not stop etcd. */
-    @Override
-    public void close() {
-        log.info("Shutting down without stopping etcd");
-        watchdog.ifPresent(Watchdog::close);
-        if (tlsListener != null) {
-            tlsListener.close();
+    // ---- operations ----
+
+    private Backups newBackups() {
+        return new Backups(
+                config.backups(),
+                new BackupFiles(
+                        config.backups().directory(),
+                        Volumes.ofBackups(config.stateDirectory()),
+                        hostName,
+                        config.backups().retention(),
+                        platform.processLauncher(),
+                        time),
+                host.backupHooks(),
+                cluster::connection,
+                cluster::latestView,
+                identity::node,
+                cluster.coordinationClient(),
+                cluster.sharedState(),
+                registry,
+                keys,
+                time);
+    }
+
+    private ReplacementServices newReplacementServices() {
+        // An uncertain location could make the agent move the wrong directory.
+        Optional<DataDirectory> data = config.member()
+                .filter(member -> member.settings().dataDirectory().certain())
+                .map(member ->
+                        new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
+        return new ReplacementServices(
+                new MemberData(data, config.stateDirectory()),
+                new StagingEtcd(this::readNextStart, config.member(), platform.processLauncher()),
+                new RestoredData(
+                        config.member(),
+                        config.backups().directory(),
+                        platform.etcdSearchPath(),
+                        platform.processLauncher()),
+                new DataInspector(this::settings, connections, keys, rollbacks::highWaterMark),
+                new PeerCheck(config.member(), platform.network(), time),
+                host.preflight(),
+                otherClusters,
+                rollbacks,
+                cluster::disruptionRecordOf);
+    }
+
+    private OperationServices newOperationServices() {
+        LocalEtcd localEtcd = new LocalEtcd(
+                host.unit(),
+                connections,
+                this::endpoint,
+                this::listenUrls,
+                endpoint ->
+                        EtcdctlCommand.of(endpoint.map(List::of).orElseGet(latestView()::servingEndpoints), settings()),
+                () -> host.preflight().check(cluster.checkedView()),
+                pendingRestart::check,
+                observation -> assessor.assess(observation, Intent.OPERATING),
+                assessor::nextSteps,
+                identity::configuredMember,
+                identity::node,
+                cluster::latestView,
+                hostName);
+        ClusterObserver observer = cluster.health()::refreshOrUnknown;
+        EtcdFailover etcd = cluster.coordinationClient();
+        Coordination coordination = new Coordination(
+                new RestartLock(etcd, keys, time, RestartLock.LEASE_TTL, CALL_TIMEOUT, counters.lockListenerFactory()),
+                new DisruptionRecord(etcd, keys, CALL_TIMEOUT),
+                host.operationStore());
+        return new OperationServices(
+                localEtcd,
+                observer,
+                connections,
+                etcd,
+                keys,
+                coordination,
+                new MemberLifecycle(localEtcd, observer, connections, coordination, config.verifyTimeout(), time),
+                new GateCheck(localEtcd, observer, coordination),
+                new HookRunner(host.hooks(), config.hookTimeout()));
+    }
+
+    private Operations newOperations() {
+        StorageLimits storage = new StorageLimits(
+                this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes, nodeMonitor::isSendingSnapshot);
+        return new Operations(
+                services,
+                new OperationCatalog(services, replacement, storage)::specOf,
+                host.bootIdSource(),
+                new OperationHistory(config.stateDirectory().resolve("operations"), time),
+                counters::trackOperation,
+                time);
+    }
+
+    private Rollouts newRollouts() {
+        UpgradeCheck upgradeCheck =
+                new UpgradeCheck(this::readNextStart, () -> settings().map(LocalMember::settings), time);
+        AuthorizationLedger ledger =
+                new AuthorizationLedger(config.stateDirectory().resolve("authorization.json"), time.now());
+        return new Rollouts(
+                new RolloutStore(services.etcd(), cluster.sharedState(), keys, CALL_TIMEOUT),
+                registry,
+                operations,
+                services,
+                time,
+                new EndedRollouts(
+                        Optional.of(new AtomicFile(config.stateDirectory().resolve("ended-rollouts")))),
+                new RolloutAuthorizer(host.clusterKey(), ledger, time),
+                new HostChecks(
+                        cluster.sharedState(),
+                        keys,
+                        CALL_TIMEOUT,
+                        registry,
+                        host.clusterKey(),
+                        services.localEtcd(),
+                        services.observer(),
+                        host.hooks(),
+                        upgradeCheck,
+                        time),
+                new UpgradeSteps(services.localEtcd(), services.observer(), upgradeCheck, backups, time),
+                platform.rolloutGateTimeout());
+    }
+
+    // ---- API ----
+
+    private AgentApi newApi() {
+        HealthApi healthApi = newHealthApi();
+        AgentMetrics metrics = new AgentMetrics(
+                host.identity().agentVersion(),
+                counters,
+                cluster.health(),
+                healthApi::health,
+                nodeMonitor,
+                cluster.sharedState(),
+                operations,
+                rollouts,
+                backups);
+        Coordination coordination = services.coordination();
+        DisruptionUnlocker unlocker = new DisruptionUnlocker(
+                services.localEtcd(),
+                services.observer(),
+                coordination.record(),
+                services.lifecycle().starter(),
+                operations);
+        return new AgentApi(
+                healthApi,
+                new OperationsApi(operations, selfRestart::checkBefore),
+                new RolloutsApi(rollouts, counters::recordRefusals),
+                new LockApi(
+                        coordination.lock(),
+                        coordination.record(),
+                        unlocker,
+                        cluster.coordinationClient(),
+                        () -> cluster.latestView().members()),
+                new DataApi(new DataReader(cluster.newDataClient(), cluster::connection)),
+                new RollbackAcceptance(
+                        services.localEtcd(),
+                        services.observer(),
+                        connections,
+                        time,
+                        otherClusters,
+                        rollbacks,
+                        rollouts::abortActive)::accept,
+                guard::decide,
+                backups::view,
+                backups::submit,
+                metrics::render);
+    }
+
+    private HealthApi newHealthApi() {
+        InvalidValueScanner invalidValues = new InvalidValueScanner(
+                cluster.coordinationClient(), cluster.sharedState(), keys, KeySpace.sections(keys, time), CALL_TIMEOUT);
+        cluster.sharedState().addPollTask(invalidValues::checkChanges);
+        return new HealthApi(
+                cluster.health(),
+                nodeMonitor,
+                preflightMonitor,
+                cluster.sharedState(),
+                maxObservationAge().plus(CALL_TIMEOUT),
+                operations,
+                rollouts,
+                registry,
+                backups,
+                otherClusters,
+                services.gates(),
+                guard,
+                identity::node,
+                () -> assessor.diagnose(operations.intent()),
+                this::localProblems,
+                () -> invalidValues.describe(
+                        EtcdctlCommand.of(latestView(), config.member()),
+                        rollbacks.essentialKeys(
+                                latestView().members().map(MemberList::members).orElse(List.of()))),
+                time);
+    }
+
+    /** Returns the local problems that the member health checks do not detect. */
+    private List<Notice> localProblems() {
+        return Stream.of(
+                        latestView().localMember().flatMap(identity::describeMismatch),
+                        host.tls().flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
+                        host.listenerError().get(),
+                        identity.findOutdatedPeerUrl().map(PeerUrlChange::describe))
+                .flatMap(Optional::stream)
+                .map(Notice::of)
+                .toList();
+    }
+
+    // ---- etcd's settings, which can change while the agent runs ----
+
+    private Optional<LocalMember> settings() {
+        return configTracker.current().member();
+    }
+
+    private URI endpoint() {
+        return configTracker.current().endpoint();
+    }
+
+    private NextStart readNextStart() throws UnitException {
+        return platform.readNextStart(config.unit());
+    }
+
+    /** Omits an address that this host no longer has, because another host may be using it. */
+    private List<URI> listenUrls() {
+        AgentConfig current = configTracker.current();
+        List<URI> urls = current.member()
+                .map(member -> member.listenUrls(current.endpoint()))
+                .orElse(List.of(current.endpoint()));
+        return urls.stream().filter(platform.network()::isLocal).toList();
+    }
+
+    private OptionalLong freeDiskSpace() {
+        return DiskSpaceReports.measure(
+                config.member().map(member -> member.settings().dataDirectory().value()));
+    }
+
+    /** Returns the quota of the running etcd, falling back to the configured quota. */
+    private OptionalLong quota() {
+        OptionalLong runningQuota = nodeMonitor.currentQuota();
+        if (runningQuota.isPresent()) {
+            return runningQuota;
         }
-        if (metricsListener != null) {
-            metricsListener.close();
-        }
-        if (unixListener != null) {
-            unixListener.close();
-        }
-        services.core().close();
-        host.connections().close();
-        threads.close();
-        try {
-            stateDirectory.close();
-        } catch (IOException e) {
-            log.warn("{}", e.getMessage());
-        }
+        return platform.discover(config.unit())
+                .member()
+                .map(LocalMember::quotaBytes)
+                .orElse(OptionalLong.empty());
+    }
+
+    // ---- for the daemon and the simulation ----
+
+    private ClusterView latestView() {
+        return cluster.latestView();
+    }
+
+    public AgentApi api() {
+        return api;
+    }
+
+    public ClusterAccess cluster() {
+        return cluster;
+    }
+
+    public LocalIdentity identity() {
+        return identity;
+    }
+
+    public AgentRegistry registry() {
+        return registry;
+    }
+
+    public HostAssessor assessor() {
+        return assessor;
+    }
+
+    public Operations operations() {
+        return operations;
+    }
+
+    public Rollouts rollouts() {
+        return rollouts;
+    }
+
+    public SelfRestart selfRestart() {
+        return selfRestart;
     }
 }

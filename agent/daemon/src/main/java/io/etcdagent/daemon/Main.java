@@ -132,6 +132,9 @@ public final class Main {
     private int printHelp() {
         out.print(HELP);
         for (Setting setting : Setting.values()) {
+            if (!setting.isDocumented()) {
+                continue;
+            }
             out.println();
             out.println("  " + setting.variable());
             out.println("      " + setting.help());
@@ -243,7 +246,7 @@ public final class Main {
         // Exit with status 0 on a signal, even during startup.
         AtomicInteger status = new AtomicInteger(0);
         try {
-            Agent agent = new Agent(
+            Daemon daemon = new Daemon(
                     config,
                     () -> report.withCertificates(Clock.systemUTC()).problems(),
                     () -> loadConfig(SettingValues.of(environment)),
@@ -253,13 +256,13 @@ public final class Main {
             Runtime.getRuntime()
                     .addShutdownHook(new Thread(
                             () -> {
-                                agent.close();
+                                daemon.close();
                                 Runtime.getRuntime().halt(status.get());
                             },
                             "shutdown"));
-            agent.start();
+            daemon.start();
             // Blocks until a restart is requested. On a signal, the shutdown hook terminates the process.
-            log.warn("{} Exiting so that systemd restarts the agent.", agent.awaitRestartRequest());
+            log.warn("{} Exiting so that systemd restarts the agent.", daemon.awaitRestartRequest());
         } catch (IOException | UnitException e) {
             err.println(errorPrefix + e.getMessage());
         }

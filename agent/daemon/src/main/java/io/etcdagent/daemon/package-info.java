@@ -1,22 +1,17 @@
 /**
- * The daemon's entry point and wiring. {@link Main} reads the settings, {@link AgentCore} wires the components that
- * stop and start members, and {@link Agent} adds the host monitors and the API. The logic itself is in the subpackages:
+ * The daemon's entry point and wiring. {@link Main} reads the settings, {@link Daemon} adds the listeners and the
+ * watchdog to an {@link Agent}, and that creates all other components. The packages follow the flow of a decision:
  *
- * <ul>
- *   <li>the phases of a restart: {@code operation.RestartOperation}
- *   <li>whether a member may be stopped: {@code gates.StopGates}
- *   <li>whether etcd's next start would fail or be unsafe: {@code preflight.HostPreflight}
- *   <li>starting etcd after an agent crash: {@code operation.CrashRecovery} and {@code unit.RescueTimer}
- *   <li>mutual exclusion between agents: {@code coordination.RestartLock} and {@code coordination.DisruptionRecord}
- *   <li>the order of a rollout: {@code rollout.Rollout}
- *   <li>backup scheduling: {@code backup.Backups}
- *   <li>controlling the etcd unit: {@code unit.SystemdUnit}
- *   <li>the verdicts of {@code etcd-agentctl health}: {@code cluster.HealthReporter}
- *   <li>diagnosing a failed member: {@code diagnosis.FailureCatalog}
- *   <li>authorizing client certificates: {@code http.CertificateRoles}
- * </ul>
+ * <ol>
+ *   <li>{@code host} and {@code etcd} give access to systemd, files, clocks and certificates, and to etcd's API, settings
+ *       and keys.
+ *   <li>{@code observation} measures the cluster, rollbacks and this host's resources.
+ *   <li>{@code decision} assesses that, and decides what is allowed ({@code gates}) and what to do next ({@code advice}).
+ *   <li>{@code operation} and {@code backup} act.
+ *   <li>{@code api} serves {@code etcd-agentctl}, controllers, Prometheus and systemd's watchdog.
+ * </ol>
  *
- * <p>The subpackages are layered. {@code LayersTest} lists and enforces their order.
+ * <p>A package depends only on earlier ones. {@code LayersTest} lists and enforces their order.
  */
 @NullMarked
 package io.etcdagent.daemon;

@@ -39,12 +39,12 @@ class AgentWatchdogTest {
     private final AtomicInteger blockedCalls = new AtomicInteger();
     private volatile boolean blockUnitState;
     private FakeNotifySocket notifySocket;
-    private Agent agent;
+    private Daemon agent;
 
     @BeforeEach
     void setUp() throws Exception {
         notifySocket = new FakeNotifySocket(directory.resolve("notify").toString());
-        agent = new Agent(
+        agent = new Daemon(
                 loadConfig().config().orElseThrow(), List::of, this::loadConfig, "test", new BlockingPlatform());
         agent.start();
     }

@@ -16,11 +16,8 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
-import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataQuery;
 import io.etcdagent.protocol.client.DataStream;
@@ -31,7 +28,6 @@ import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -78,41 +74,27 @@ final class HealthReportingIT {
                         .filter(sample -> sample.value() == 1)
                         .map(sample -> sample.labels().getOrDefault("member", ""))
                         .collect(Collectors.toSet()));
-        double startTimeSeconds =
-                ProcessHandle.current().info().startInstant().orElseThrow().toEpochMilli() / 1e3;
-        assertEquals(startTimeSeconds, metrics.value("process_start_time_seconds"), 1.5);
         assertTrue(metrics.value("process_resident_memory_bytes") > 16 << 20, metrics::toString);
     }
 
     private static boolean isHealthyAndMeasured(Exposition metrics) {
         return metrics.value("etcd_agent_health_stale") == 0
                 && metrics.value("etcd_agent_cluster_verdict", "verdict", "healthy") == 1
-                && metrics.findAll("etcd_agent_member_high_water_index").size() == 3
                 && metrics.findAll("etcd_agent_disk_free_bytes").size() == 1
-                && metrics.findAll("etcd_agent_etcd_metrics_up").stream().allMatch(sample -> sample.value() == 1)
                 && !metrics.findAll("etcd_agent_quota_bytes").isEmpty();
     }
 
     /** The local agent reports the cause. The peers stay healthy and report only that the member is unreachable. */
     @Test
-    void killedMember_isReportedAsExternalChange(TestAgents agents) throws Exception {
+    void killedMember_isDiagnosedLocally(TestAgents agents) throws Exception {
         TestAgent victim = agents.followers().get(0);
         TestAgent peer = agents.followers().get(1);
-        Optional<ExternalChange> initialChange = externalChange(victim);
-        // The agent can read etcd's exit status only if it started etcd. This restart is not an external change.
+        // The agent can read etcd's exit status only if it started etcd.
         victim.runToSuccess(OperationKind.RESTART);
         victim.client().freshHealth();
-        assertEquals(initialChange, externalChange(victim));
 
         victim.destroyEtcd();
 
-        ExternalChange change = Await.until(
-                        "the external stop is reported",
-                        TIMEOUT,
-                        () -> externalChange(victim),
-                        latest -> !latest.equals(initialChange))
-                .orElseThrow();
-        assertEquals(ExternalChangeKind.STOPPED, change.kind());
         DiagnosisReport report = awaitPrimaryFinding(victim, "killed");
         assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.findings().get(0).recovery());
         assertTrue(report.findings().get(0).diagnosis().contains(victim.name() + " ("), report.toString());
@@ -123,10 +105,6 @@ final class HealthReportingIT {
                 diagnosis -> diagnosis.healthy()
                         && diagnosis.findings().stream().allMatch(finding -> finding.is(DiagnosisId.PEER_UNREACHABLE)));
         victim.runToSuccess(OperationKind.START);
-    }
-
-    private static Optional<ExternalChange> externalChange(TestAgent agent) throws AgentException {
-        return Optional.ofNullable(agent.client().health().node().externalChange());
     }
 
     @Test

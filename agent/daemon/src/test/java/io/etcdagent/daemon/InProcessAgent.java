@@ -18,7 +18,7 @@ public final class InProcessAgent {
         ConfigReport report = loader.get();
         AgentConfig config = report.config()
                 .orElseThrow(() -> new IllegalArgumentException("Invalid configuration: " + report.errors()));
-        Agent agent = new Agent(config, report::problems, loader, "test", platform);
+        Daemon agent = new Daemon(config, report::problems, loader, "test", platform);
         try {
             agent.start();
             return agent;

@@ -23,6 +23,7 @@ import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.operation.Operations;
@@ -64,6 +65,7 @@ class LayersTest {
             "decision.advice",
             "decision.assessment",
             "observation.resources",
+            "observation.rollback",
             "observation.cluster",
             "etcd.coordination",
             "etcd.settings",
@@ -141,7 +143,7 @@ class LayersTest {
     void observation_givesNoAdvice() {
         noClasses()
                 .that()
-                .resideInAPackage(packageName("observation.cluster"))
+                .resideInAnyPackage(packageName("observation.cluster"), packageName("observation.rollback"))
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(NextStep.class)
@@ -174,7 +176,7 @@ class LayersTest {
 
     /** Duplicated wiring could diverge from the wiring that the simulation tests. */
     @Test
-    void coreComponents_areConstructedOnlyByAgentCore() {
+    void coreComponents_areConstructedOnlyByCompositionRoot() {
         Set<Class<?>> components = Set.of(
                 ClusterProbe.class,
                 HealthMonitor.class,
@@ -187,7 +189,7 @@ class LayersTest {
                 Rollouts.class);
         ArchRule rule = noClasses()
                 .that()
-                .doNotBelongToAnyOf(AgentCore.class, ClusterServices.class)
+                .doNotBelongToAnyOf(Agent.class, ClusterAccess.class)
                 .and()
                 .doNotBelongToAnyOf(components.toArray(Class<?>[]::new))
                 .and()

@@ -160,7 +160,7 @@ class PrometheusFilesIT {
                 .toList();
 
         Set<String> metrics = assertAllExported(expressions);
-        assertTrue(metrics.contains("etcd_agent_etcd_wal_fsync_duration_seconds_bucket"), metrics::toString);
+        assertTrue(metrics.contains("etcd_agent_check_state"), metrics::toString);
         assertTrue(metrics.contains("etcd_agent_disruption"), metrics::toString);
     }
 
@@ -168,7 +168,7 @@ class PrometheusFilesIT {
     void dashboard_usesOnlyExportedMetrics() throws Exception {
         List<String> expressions = new ArrayList<>();
         collectExpressions(read(DASHBOARD), expressions);
-        assertTrue(expressions.size() > 30, expressions::toString);
+        assertTrue(expressions.size() > 25, expressions::toString);
 
         Set<String> metrics = assertAllExported(expressions);
         assertTrue(metrics.contains("etcd_agent_node_info"), metrics::toString);

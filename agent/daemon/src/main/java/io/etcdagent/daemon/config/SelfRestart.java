@@ -1,11 +1,18 @@
 package io.etcdagent.daemon.config;
 
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Decides when the agent must exit so that systemd restarts it. The TLS context and the components that
@@ -16,9 +23,13 @@ public final class SelfRestart {
     /** Delays the exit so that the client that triggered the restart receives its response. */
     private static final Duration EXIT_DELAY = Duration.ofMillis(500);
 
+    private static final Logger log = LoggerFactory.getLogger(SelfRestart.class);
+
     private static final String TLS_CHANGED = "etcd is now configured with different TLS files.";
 
     private final ConfigTracker config;
+    private final EtcdUnit unit;
+    private final Supplier<ClusterView> latestView;
     private final BooleanSupplier canRestart;
     private final CountDownLatch requested = new CountDownLatch(1);
     private volatile @Nullable String reason;
@@ -28,13 +39,29 @@ public final class SelfRestart {
      *
      * @param canRestart whether the agent runs under systemd and has no running operation
      */
-    public SelfRestart(ConfigTracker config, BooleanSupplier canRestart) {
+    public SelfRestart(
+            ConfigTracker config, EtcdUnit unit, Supplier<ClusterView> latestView, BooleanSupplier canRestart) {
         this.config = config;
+        this.unit = unit;
+        this.latestView = latestView;
         this.canRestart = canRestart;
     }
 
+    /** Rereads etcd's settings if they may have changed. Must be called with the unit's state at each health check. */
+    public void onUnitState(UnitState state, boolean onDemand) {
+        updateConfig(state, onDemand);
+        if (state.mainPid() != 0) {
+            checkConnectionSettings();
+        }
+    }
+
+    private void updateConfig(UnitState state, boolean onDemand) {
+        ClusterView view = latestView.get();
+        config.update(state.mainPid(), view.localId().flatMap(view::status).isPresent(), onDemand);
+    }
+
     /** Requests a restart if the agent can no longer connect to a running etcd with its TLS files. */
-    public void checkConnectionSettings() {
+    private void checkConnectionSettings() {
         if (config.hasTlsChanged()) {
             request(TLS_CHANGED);
         }
@@ -46,6 +73,12 @@ public final class SelfRestart {
      * @return the reason, as a sentence, if the agent is about to restart
      */
     public Optional<String> checkBefore(OperationKind kind) {
+        try {
+            updateConfig(unit.state(), true);
+        } catch (UnitException e) {
+            // The operation's gates report this error.
+            log.debug("Cannot read the state of {}: {}", unit.name(), e.getMessage());
+        }
         boolean movesData = kind.createsNewMember() || kind == OperationKind.LEAVE;
         if (movesData && config.hasMemberChanged()) {
             request("etcd's settings changed after the agent started.");

@@ -542,7 +542,7 @@ final class CrashRecovery {
                     disruption, Notice.of(disruption.describe()).withNext(Steps.START));
         }
         if (stop.phase() == Phase.STOP) {
-            store.tryWrite(stop.withPhase(Phase.HOOK));
+            store.tryWrite(stop.withPhase(Phase.STOPPED));
         }
         Notice notice = describeStop(state.node().label(), stop);
         StoredDisruption record = state.record();
@@ -551,7 +551,7 @@ final class CrashRecovery {
                     notice.withDetail("The disruption record was removed, so other members can be stopped."));
         }
         if (record.disruption().operation().equals(stop.operationId())
-                && record.disruption().phase() != Phase.HOOK) {
+                && record.disruption().phase() != Phase.STOPPED) {
             completeRecord(record);
         }
         return pendingMaintenance(record.disruption(), notice);
@@ -563,7 +563,7 @@ final class CrashRecovery {
      */
     private void completeRecord(StoredDisruption record) {
         try {
-            disruptionRecord.advance(record, Phase.HOOK);
+            disruptionRecord.advance(record, Phase.STOPPED);
         } catch (CoordinationException e) {
             log.warn("{}", e.getMessage());
         }

@@ -116,7 +116,7 @@ public final class GateCheck {
             }
             return (stage.holdsLock() && disruption.operation().equals(operation)) || reusable.test(disruption)
                     ? new RecordState.Owned(disruption.operation())
-                    : new RecordState.OwnedByOther(disruption.describe(), disruption.host());
+                    : new RecordState.OwnedByOther(disruption.describe());
         } catch (CoordinationException e) {
             return new RecordState.Unknown(e.getMessage());
         }

@@ -45,7 +45,7 @@ public final class GuardOperation extends Operation {
             stop.writeRecord();
             stop.recheckAndCommit();
             // Before the job is released, because the agent must find the record after a crash or a reboot.
-            run.enterPhase(Phase.HOOK, "marking the member as ready to stop");
+            run.enterPhase(Phase.STOPPED, "marking the member as ready to stop");
             return OperationResult.of(OperationState.SUCCEEDED, success);
         } catch (OperationAbortedException e) {
             return run.undo(e);

@@ -75,7 +75,7 @@ public final class MemberLifecycle {
             return false;
         }
         ClusterView cluster = observer.observeCluster();
-        return !cluster.isListStale()
+        return !cluster.isListUnconfirmed()
                 && !cluster.servingVoters().isEmpty()
                 && configured.findIn(cluster.members().orElseThrow()) instanceof ConfiguredMember.Membership.Removed;
     }

@@ -94,7 +94,7 @@ public final class MemberRemoval {
     }
 
     private static boolean hasQuorumWithout(ClusterView cluster, MemberId member) {
-        if (cluster.members().isEmpty() || cluster.isListStale()) {
+        if (cluster.members().isEmpty() || cluster.isListUnconfirmed()) {
             return false;
         }
         MemberList remaining = cluster.members().get().without(member);

@@ -415,7 +415,7 @@ public final class OperationRun {
     boolean isRecordHeldForStop() throws CoordinationException, OperationStoreException {
         Disruption held =
                 disruptionRecord.read().map(StoredDisruption::disruption).orElse(null);
-        if (held == null || !node.owns(held) || held.phase() != Phase.HOOK) {
+        if (held == null || !node.owns(held) || held.phase() != Phase.STOPPED) {
             return false;
         }
         OperationCheckpoint unfinished =

@@ -18,7 +18,8 @@
  * {@link OperationHistory} persists it.
  *
  * <p>The subpackages {@code replace} (recover, join, rebuild), {@code membership} (leave, remove, update-peer-url) and
- * {@code maintenance} (defragment, NOSPACE) plug in through {@link Procedure}. The engine does not depend on them.
+ * {@code maintenance} (defragment, NOSPACE) are listed in {@code catalog}. The engine does not depend on them.
+ * {@code rollout} submits operations on one member after another.
  */
 @NullMarked
 package io.etcdagent.daemon.operation;

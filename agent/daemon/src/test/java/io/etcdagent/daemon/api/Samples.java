@@ -127,8 +127,7 @@ public final class Samples {
                 TIME,
                 age.toMillis(),
                 stale,
-                "0.1.0",
-                null);
+                "0.1.0");
     }
 
     static OperationView operation(OperationState state, String message) {

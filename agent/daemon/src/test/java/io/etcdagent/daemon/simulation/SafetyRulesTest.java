@@ -300,18 +300,15 @@ class SafetyRulesTest {
             new Rule(
                     "lost writes make the verdict unhealthy",
                     Simulation.CLUSTER_ROLLBACK,
-                    new Mutation("observation/cluster/RollbackDetector", "checkForLostWrites(observation, list);", ""),
+                    new Mutation("observation/rollback/RollbackDetector", "checkForLostWrites(observation, list);", ""),
                     new Mutation(
-                            "observation/cluster/RollbackDetector",
+                            "observation/rollback/RollbackDetector",
                             "atStartup.isMissingEntriesOf(previousMark)",
                             "false")),
             new Rule(
                     "an accepted rollback is no longer reported",
                     Simulation.CLUSTER_ROLLBACK,
-                    new Mutation(
-                            "observation/cluster/RollbackDetector",
-                            ".flatMap(this::parseAcceptance).ifPresent(this::apply);",
-                            ";")),
+                    new Mutation("observation/rollback/RollbackDetector", ".ifPresent(this::apply);", ";")),
             new Rule(
                     "a backup with a higher revision does not expire",
                     Simulation.RETENTION,
@@ -352,7 +349,7 @@ class SafetyRulesTest {
                     new Mutation("etcd/coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Mutation(
                             "operation/GateCheck",
-                            "new RecordState.OwnedByOther(disruption.describe(), disruption.host())",
+                            "new RecordState.OwnedByOther(disruption.describe())",
                             "new RecordState.None()")),
             new Rule(
                     "only the owner removes the record",

@@ -1,9 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.AgentServices;
-import io.etcdagent.daemon.ClusterServices;
-import io.etcdagent.daemon.LocalHost;
-import io.etcdagent.daemon.LocalState;
+import io.etcdagent.daemon.Agent;
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.BackupHooks;
@@ -13,6 +10,7 @@ import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
@@ -20,7 +18,7 @@ import io.etcdagent.daemon.operation.rollout.Rollouts;
 import java.time.Duration;
 import java.util.Optional;
 
-/** An agent process that runs the production {@link AgentServices} on a simulated host, without the listeners. */
+/** An agent process that runs the production {@link Agent} on a simulated host, without the listeners. */
 final class SimulatedAgent {
 
     static final Keys KEYS = new Keys("/etcd-agent");
@@ -29,7 +27,7 @@ final class SimulatedAgent {
 
     private final SimulatedHost host;
     private final SimulatedTime time;
-    private final AgentServices services;
+    private final Agent agent;
 
     /**
      * Creates the agent and loads its state from the host's disk. Nothing runs until {@link #start} is called.
@@ -42,25 +40,21 @@ final class SimulatedAgent {
         SimulatedPlatform platform = new SimulatedPlatform(host, time);
         AgentConfig config = platform.loadConfig().config().orElseThrow();
         SimulatedUnit unit = host.unit();
-        LocalHost localHost = new LocalHost(
+        Agent.Host agentHost = new Agent.Host(
                 new NodeIdentity(host.name(), "1", unit.name(), "systemd", unit.manualCommands()),
                 unit,
                 host.hooks(),
+                newBackupHooks(),
                 () -> CLUSTER_KEY,
                 platform.createPreflight(config),
                 host::bootId,
+                host.checkpoints(),
                 connections,
-                time.executor(),
-                time);
-        services = new AgentServices(
-                new ConfigTracker(config, platform::loadConfig, time),
-                platform,
-                localHost,
-                LocalState.load(config.stateDirectory(), host.checkpoints(), time),
                 Optional.empty(),
-                newBackupHooks(),
-                true,
+                time.executor(),
+                /* supervised= */ true,
                 Optional::empty);
+        agent = new Agent(new ConfigTracker(config, platform::loadConfig, time), platform, agentHost, time);
     }
 
     private BackupHooks newBackupHooks() {
@@ -68,16 +62,16 @@ final class SimulatedAgent {
     }
 
     void start() {
-        services.core().start();
+        agent.start();
     }
 
     void close() {
-        services.core().close();
+        agent.close();
     }
 
     /** Creates a second backup service for this agent that takes scheduled backups. The caller must start it. */
     Backups backups(Duration interval, BackupFiles files) {
-        ClusterServices cluster = services.cluster();
+        ClusterAccess cluster = agent.cluster();
         return new Backups(
                 new Backups.BackupConfig(
                         Optional.of(interval), files.directory(), new BackupFiles.Retention(1, interval)),
@@ -85,10 +79,10 @@ final class SimulatedAgent {
                 newBackupHooks(),
                 nameOrId -> cluster.connection(""),
                 cluster::latestView,
-                cluster::localNode,
+                agent.identity()::node,
                 cluster.coordinationClient(),
                 cluster.sharedState(),
-                cluster.registry(),
+                agent.registry(),
                 KEYS,
                 time);
     }
@@ -99,22 +93,25 @@ final class SimulatedAgent {
 
     /** Returns the services behind the API's routes. Call them through {@link SimulatedHost#call}. */
     AgentApi api() {
-        return services.api();
+        return agent.api();
     }
 
     boolean isRestartRequested() {
-        return services.isRestartRequested();
+        return agent.selfRestart().pendingReason().isPresent();
     }
 
     Operations operations() {
-        return services.core().operations();
+        return agent.operations();
     }
 
     Rollouts rollouts() {
-        return services.core().rollouts();
+        return agent.rollouts();
     }
 
     Assessment assess() {
-        return services.assess();
+        return agent.assessor()
+                .assess(
+                        agent.cluster().health().refreshOrUnknown(),
+                        operations().intent());
     }
 }

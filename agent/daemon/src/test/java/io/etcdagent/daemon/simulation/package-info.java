@@ -10,7 +10,7 @@
  * <p><b>Faults.</b> {@link SimulatedTime} crashes and freezes processes. {@link SimulatedEtcd} kills members,
  * partitions the network, expires leases and loses responses. {@link SimulatedUnit} fails systemctl calls. Invariants
  * are registered with {@link Scheduler#addInvariant}. {@code RestartLockSimulationTest} is the simplest example. {@code
- * AgentSimulationTest} runs the production {@code AgentServices} ({@link SimulatedAgent}).
+ * AgentSimulationTest} runs the production {@code Agent} ({@link SimulatedAgent}).
  *
  * <p><b>Hosts.</b> A {@link SimulatedHost} runs the production agent without its listeners. Its files are on a {@link
  * SimulatedDisk}, which loses unsynced changes in a power failure. {@link EtcdFiles} renders etcd's data in the

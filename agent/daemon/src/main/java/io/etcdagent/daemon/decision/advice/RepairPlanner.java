@@ -225,7 +225,7 @@ public final class RepairPlanner {
         List<Member> serving = target.servingVoters();
         if (isServing() && state.peerUrlChange().isPresent()) {
             // No host could join this member at its listed address.
-            return otherVoters().isEmpty() && target.alarms().isEmpty() && !target.isListStale()
+            return otherVoters().isEmpty() && target.alarms().isEmpty() && !target.isListUnconfirmed()
                     ? updatePeerUrl()
                     : fixMemberList();
         }

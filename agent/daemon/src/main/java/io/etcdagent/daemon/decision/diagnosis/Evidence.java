@@ -10,11 +10,11 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
+import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Marks;
-import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
@@ -117,10 +117,6 @@ record Evidence(
 
     ClusterView cluster() {
         return observation.cluster();
-    }
-
-    ClusterView target() {
-        return context.target();
     }
 
     List<Member> members() {
@@ -273,7 +269,7 @@ record Evidence(
         if (id.isEmpty() || cluster().members().isEmpty()) {
             return ConditionResult.unknown("The member ID or the member list is unavailable.");
         }
-        if (cluster().isListStale()) {
+        if (cluster().isListUnconfirmed()) {
             return ConditionResult.unknown("The member list is not confirmed by a quorum.");
         }
         String successor = findMemberAtLocalPeerUrl()
@@ -327,7 +323,7 @@ record Evidence(
 
     ConditionResult quorumWithoutMember() {
         List<Member> servingVoters = cluster().servingVoters();
-        return servingVoters.isEmpty() || cluster().isListStale()
+        return servingVoters.isEmpty() || cluster().isListUnconfirmed()
                 ? ConditionResult.unmet("The member list is not confirmed by a quorum.")
                 : ConditionResult.met(Member.labels(servingVoters)
                         + " form the quorum of cluster "

@@ -75,7 +75,7 @@ public final class ClearAlarmGates {
         for (Member member : cluster.members().orElseThrow().members()) {
             cluster.unavailableReason(member).ifPresent(problems::add);
         }
-        if (cluster.isListStale()) {
+        if (cluster.isListUnconfirmed()) {
             problems.add("The member list is not confirmed by a quorum");
         }
         return problems.isEmpty() ? pass("All members are serving.") : fail(joinSentences(problems));

@@ -307,7 +307,7 @@ public final class JoinGates {
 
     private static GateResult hostLost(JoinContext context) {
         OtherMembers others = context.remainingMembers();
-        return others.local().filter(member -> !member.learner()).isPresent()
+        return others.subject().filter(member -> !member.learner()).isPresent()
                 ? RemovalGates.hostLost(others)
                 : pass("No voter will be removed before the new member is added.");
     }

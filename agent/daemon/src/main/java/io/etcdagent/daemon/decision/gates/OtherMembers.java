@@ -11,20 +11,22 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The members that must keep the cluster available while the local member is down.
+ * The members that must keep the cluster available while one member is down or removed.
  *
  * @param memberList the member list of {@code cluster}
- * @param local the local member's entry; empty if it has been removed
+ * @param subject that member's entry, which need not be the local one; empty if it has been removed
  */
-record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView cluster) {
+record OtherMembers(MemberList memberList, Optional<Member> subject, ClusterView cluster) {
 
-    boolean isLocal(Member member) {
-        return member.equals(local.orElse(null));
+    boolean isSubject(Member member) {
+        return member.equals(subject.orElse(null));
     }
 
     /** Returns all other members, including learners. */
     List<Member> all() {
-        return memberList.members().stream().filter(member -> !isLocal(member)).toList();
+        return memberList.members().stream()
+                .filter(member -> !isSubject(member))
+                .toList();
     }
 
     List<Member> voters() {

@@ -181,13 +181,13 @@ public final class RecoverGates {
      */
     private static GateResult memberDead(OtherMembers others, RecoverContext context) {
         ClusterView cluster = context.cluster();
-        String label = others.local().map(Member::label).orElse("The local member");
-        if (others.local().filter(cluster::isServing).isPresent()) {
+        String label = others.subject().map(Member::label).orElse("The local member");
+        if (others.subject().filter(cluster::isServing).isPresent()) {
             return fail(
                     label + " is serving requests.",
                     new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop").optional());
         }
-        Optional<MemberObservation> probe = others.local().map(Member::id).flatMap(cluster::observation);
+        Optional<MemberObservation> probe = others.subject().map(Member::id).flatMap(cluster::observation);
         if (probe.filter(MemberObservation::rejectsAgent).isPresent()) {
             return fail(label + " rejects this agent, but may be serving other clients.");
         }
@@ -241,8 +241,8 @@ public final class RecoverGates {
     /** Passes if the other members agree on a leader other than the local member. */
     private static GateResult oneLeader(OtherMembers others) {
         Set<MemberId> leaders = Set.copyOf(others.leaders().values());
-        boolean localIsLeader = others.local().isPresent()
-                && leaders.equals(Set.of(others.local().get().id()));
+        boolean localIsLeader = others.subject().isPresent()
+                && leaders.equals(Set.of(others.subject().get().id()));
         return localIsLeader
                 ? fail("The other members still report this member as their leader.", AWAIT_ELECTION)
                 : StopGates.agreedLeader(others, GateId.QUORUM_AFTER_STOP);

@@ -80,9 +80,9 @@ public final class RemovalGates {
         /** Evaluates a gate on the members that would remain, and fails if they cannot be determined. */
         private GateResult evaluate(Function<OtherMembers, GateResult> evaluator) {
             Optional<Member> member = findMember(cluster, nameOrId);
-            if (member.isEmpty() || cluster.isListStale()) {
+            if (member.isEmpty() || cluster.isListUnconfirmed()) {
                 return fail("Cannot determine the remaining members.")
-                        .withCause(cluster.isListStale() ? GateId.CLUSTER_REACHABLE : GateId.MEMBER_IDENTIFIED);
+                        .withCause(cluster.isListUnconfirmed() ? GateId.CLUSTER_REACHABLE : GateId.MEMBER_IDENTIFIED);
             }
             return evaluator.apply(new OtherMembers(cluster.members().orElseThrow(), member, cluster));
         }
@@ -129,7 +129,7 @@ public final class RemovalGates {
     }
 
     private static GateResult memberDead(OtherMembers others, String unit) {
-        Member member = others.local().orElseThrow();
+        Member member = others.subject().orElseThrow();
         ClusterView cluster = others.cluster();
         if (cluster.liveness(member) != Liveness.ALIVE) {
             return pass(member.label() + " is not responding.");
@@ -154,7 +154,7 @@ public final class RemovalGates {
      * A member that never started has no data to lose.
      */
     static GateResult hostLost(OtherMembers others) {
-        Member member = others.local().orElseThrow();
+        Member member = others.subject().orElseThrow();
         if (!member.isStarted()) {
             return pass(member.label() + " has never started.");
         }
@@ -183,7 +183,7 @@ public final class RemovalGates {
 
     /** Unlike a stop, a removal also reduces the quorum size, so a two-member cluster can shrink without an outage. */
     private static GateResult remainingQuorum(OtherMembers others) {
-        Member member = others.local().orElseThrow();
+        Member member = others.subject().orElseThrow();
         if (others.voters().isEmpty()) {
             return fail(
                     member.label() + " is the last voter, so its removal would destroy the cluster.",

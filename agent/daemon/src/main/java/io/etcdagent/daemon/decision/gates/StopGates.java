@@ -98,7 +98,7 @@ public final class StopGates {
         /** This operation wrote the record, but it was removed externally. */
         record Removed(String operation) implements RecordState {}
 
-        record OwnedByOther(String description, String host) implements RecordState {}
+        record OwnedByOther(String description) implements RecordState {}
 
         record Unknown(String reason) implements RecordState {}
 
@@ -183,7 +183,7 @@ public final class StopGates {
         if (cluster.members().isEmpty()) {
             return Optional.of(fail("Cannot read the member list from any member, and there is no cached copy."));
         }
-        if (cluster.isListStale()) {
+        if (cluster.isListUnconfirmed()) {
             return Optional.of(fail((cluster.quorum() == Quorum.SERVING
                             ? "The members disagree."
                             : cluster.quorum().describe())
@@ -310,7 +310,7 @@ public final class StopGates {
             return fail(
                     "The reported leader " + leaderId.hex() + " is not a voter in the member list.", AWAIT_ELECTION);
         }
-        return pass("The leader is " + leader.label() + (others.isLocal(leader) ? ", the local member." : "."));
+        return pass("The leader is " + leader.label() + (others.isSubject(leader) ? ", the local member." : "."));
     }
 
     /**
@@ -414,7 +414,7 @@ public final class StopGates {
      */
     private static GateResult sameMember(OtherMembers others, GateInput context) {
         ClusterView cluster = context.cluster();
-        MemberId localId = others.local().orElseThrow().id();
+        MemberId localId = others.subject().orElseThrow().id();
         String label = cluster.label(localId);
         Optional<Member> unitMember = context.configuredMember().flatMap(member -> member.findMismatchedEntry(cluster));
         if (unitMember.isPresent()) {

@@ -179,7 +179,7 @@ final class DataCheck {
     private static boolean isAddedManually(EtcdSettings settings, ClusterView cluster) {
         List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
         return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
-                && !cluster.isListStale()
+                && !cluster.isListUnconfirmed()
                 && members(cluster)
                         .anyMatch(member -> !member.isStarted()
                                 && member.peerUrls().stream().anyMatch(urls::contains));

@@ -64,7 +64,7 @@ public final class DisruptionRecord {
         public String describe() {
             // A stop or a reboot lock stays in the hook phase without running a hook, so showing the phase would be
             // misleading.
-            String phaseText = kind.needsExplicitStart() && phase == Phase.HOOK ? "" : ", phase " + phase.wireName();
+            String phaseText = kind.needsExplicitStart() && phase == Phase.STOPPED ? "" : ", phase " + phase.wireName();
             // A member that is being created has no ID yet, so the record contains its previous ID or a derived one.
             String member = kind.createsNewMember() ? memberName : memberName + " (" + memberId + ")";
             return member + " on " + host + " " + describeState() + " (since " + since

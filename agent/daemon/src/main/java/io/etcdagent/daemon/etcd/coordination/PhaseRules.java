@@ -79,7 +79,7 @@ public final class PhaseRules {
      * later phases, in which a failed stop is reverted.
      */
     public static boolean needsExplicitStart(OperationKind kind, Phase phase) {
-        return kind.needsExplicitStart() && (phase == STOP || phase == HOOK);
+        return kind.needsExplicitStart() && (phase == STOP || phase == Phase.STOPPED);
     }
 
     /**

@@ -103,7 +103,7 @@ public record ClusterView(
      */
     public record DataLoss(
             Map<MemberId, String> members,
-            Map<MemberId, RollbackDetector.Claim> claims,
+            Map<MemberId, HighWaterMarks.Claim> claims,
             Optional<String> cluster,
             List<String> unsupportedKeys) {
 
@@ -167,7 +167,7 @@ public record ClusterView(
             return status.isPresent() && status.get().isLeader();
         }
 
-        MemberObservation withStatus(MemberStatus newStatus) {
+        public MemberObservation withStatus(MemberStatus newStatus) {
             return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
         }
 
@@ -358,7 +358,7 @@ public record ClusterView(
 
     boolean isFullyHealthy() {
         return members.isPresent()
-                && !isListStale()
+                && !isListUnconfirmed()
                 && localId.isPresent()
                 && clusterMismatch.isEmpty()
                 && alarms.isEmpty()
@@ -391,7 +391,7 @@ public record ClusterView(
     }
 
     /** Returns whether the member list is unconfirmed: it is cached, or comes from a member without a quorum. */
-    public boolean isListStale() {
+    public boolean isListUnconfirmed() {
         return !listAge.isZero();
     }
 
@@ -440,7 +440,7 @@ public record ClusterView(
 
     /** Returns whether a quorum confirms that the member is not on the member list. */
     public boolean confirmsAbsenceOf(MemberId id) {
-        return members.isPresent() && !isListStale() && find(id).isEmpty();
+        return members.isPresent() && !isListUnconfirmed() && find(id).isEmpty();
     }
 
     public Optional<Member> find(MemberId id) {

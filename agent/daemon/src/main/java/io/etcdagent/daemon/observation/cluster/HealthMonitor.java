@@ -148,7 +148,6 @@ public final class HealthMonitor implements AutoCloseable {
 
     private final ClusterProbe probe;
     private final EtcdUnit unit;
-    private final UnitHistory history;
     private final HealthReporter reporter;
     private final Duration interval;
     private final Time time;
@@ -173,20 +172,13 @@ public final class HealthMonitor implements AutoCloseable {
     private Deadline busyUntil;
 
     /**
-     * Creates a monitor. After {@link #start}, only the monitor thread may use {@code probe} and {@code history}.
+     * Creates a monitor. After {@link #start}, only the monitor thread may use {@code probe}.
      *
      * @param interval the delay between the end of one check and the start of the next
      */
-    public HealthMonitor(
-            ClusterProbe probe,
-            EtcdUnit unit,
-            UnitHistory history,
-            HealthReporter reporter,
-            Duration interval,
-            Time time) {
+    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, HealthReporter reporter, Duration interval, Time time) {
         this.probe = probe;
         this.unit = unit;
-        this.history = history;
         this.reporter = reporter;
         this.interval = interval;
         this.time = time;
@@ -377,7 +369,7 @@ public final class HealthMonitor implements AutoCloseable {
         Optional<ClusterView> routineView = full ? Optional.empty() : probe.observeRoutine();
         ClusterView view =
                 routineView.isPresent() ? routineView.get() : forDecision ? probe.observe() : probe.observeForDisplay();
-        if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= RollbackDetector.MIN_PUBLISH_DELTA) {
+        if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= HighWaterMarks.MIN_PUBLISH_DELTA) {
             busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
         }
         for (FollowUp followUp : followUps) {
@@ -412,10 +404,8 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     private HealthObservation toObservation(UnitStatus unitStatus, ClusterView cluster) {
-        unitStatus.state().ifPresent(history::update);
         logIfChanged(cluster);
-        return new HealthObservation(
-                cluster, unitStatus.state(), unitStatus.failure(), time.now(), history.externalChange());
+        return new HealthObservation(cluster, unitStatus.state(), unitStatus.failure(), time.now());
     }
 
     private void logIfChanged(ClusterView view) {

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
 import java.time.Instant;
 import java.util.Optional;
 
@@ -12,20 +11,9 @@ import java.util.Optional;
  * @param unit the unit's state, or empty if it could not be read
  * @param unitFailure the error from reading the unit's state
  * @param observedAt the wall-clock time at which the check finished, for display only
- * @param externalChange the latest recent stop or restart of etcd that this agent did not cause
  */
 public record HealthObservation(
-        ClusterView cluster,
-        Optional<UnitState> unit,
-        Optional<UnitException> unitFailure,
-        Instant observedAt,
-        Optional<ExternalChange> externalChange) {
-
-    /** Creates an observation without an external change. */
-    public HealthObservation(
-            ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
-        this(cluster, unit, unitFailure, observedAt, Optional.empty());
-    }
+        ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
 
     /** Returns an empty observation that reports the given reason. */
     static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {

@@ -79,7 +79,7 @@ public final class HealthReporter {
         return new MembersView(
                 view.members().map(list -> list.clusterId().hex()).orElse(null),
                 members(view),
-                view.members().isEmpty() || view.isListStale() || isStale(age),
+                view.members().isEmpty() || view.isListUnconfirmed() || isStale(age),
                 view.listAge().plus(age).toMillis(),
                 null);
     }
@@ -106,7 +106,7 @@ public final class HealthReporter {
         }
         List<String> reasons = new ArrayList<>(clusterWideFindings(view));
         boolean available = view.quorum() == Quorum.SERVING;
-        if (!available && !view.isListStale() && view.statusByMember().isEmpty()) {
+        if (!available && !view.isListUnconfirmed() && view.statusByMember().isEmpty()) {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
         } else if (!available && !view.isMajorityFailingTls()) {
             reasons.add(view.quorum().describe());
@@ -130,7 +130,7 @@ public final class HealthReporter {
             reasons.add("A downgrade is enabled, which keeps the cluster version at the previous minor version."
                     + " Unless the members are being downgraded, run: etcdctl downgrade cancel");
         }
-        if (view.isListStale()) {
+        if (view.isListUnconfirmed()) {
             reasons.add(describeListAge(view));
         }
         additional.cluster().ifPresent(reasons::add);
@@ -280,7 +280,7 @@ public final class HealthReporter {
             reasons.addAll(localProblems);
         }
         reasons.addAll(additional.node());
-        if (view.isListStale()) {
+        if (view.isListUnconfirmed()) {
             reasons.add(describeListAge(view));
         }
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
@@ -297,8 +297,7 @@ public final class HealthReporter {
                 observation.observedAt().toString(),
                 age.toMillis(),
                 isStale(age),
-                node.agentVersion(),
-                observation.externalChange().orElse(null));
+                node.agentVersion());
     }
 
     /** Returns whether the state of the unit fully explains the local member's problems. */

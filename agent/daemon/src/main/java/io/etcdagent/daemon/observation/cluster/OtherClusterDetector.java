@@ -152,7 +152,7 @@ public final class OtherClusterDetector implements AutoCloseable {
                 observation.endpoint().ifPresent(urls::add);
             }
         }
-        if (view.isListStale()) {
+        if (view.isListUnconfirmed()) {
             // Once the cluster is rebuilt, its member list no longer contains these members.
             view.observations().forEach(observation -> observation.endpoint().ifPresent(peers::add));
             aliases.clear();
@@ -190,7 +190,7 @@ public final class OtherClusterDetector implements AutoCloseable {
         Set<URI> urls = new TreeSet<>(suspectEndpoints);
         for (MemberObservation observation : view.observations()) {
             // If voters serve reads but the list is unconfirmed, they returned different lists.
-            boolean disagrees = view.isListStale()
+            boolean disagrees = view.isListUnconfirmed()
                     && observation.isHealthy()
                     && !observation.member().learner();
             URI url = observation.endpoint().orElse(null);
@@ -217,7 +217,7 @@ public final class OtherClusterDetector implements AutoCloseable {
             try {
                 MemberList list = connections.get(url).members(CALL_TIMEOUT);
                 if (list.equals(currentList)) {
-                    if (!view.isListStale() && !isEndpoint(view, url)) {
+                    if (!view.isListUnconfirmed() && !isEndpoint(view, url)) {
                         aliases.put(url, time.after(ALIAS_MAX_AGE));
                     }
                     continue;

@@ -331,7 +331,7 @@ public final class ClearAlarmOperation extends Operation {
                     .orElseThrow(() -> retryableFailure(
                             notClearedNotice(label + " was removed from the cluster.", defragmentedCount), List.of()));
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);
-            if (shouldSkip(compactedMember, diskSpace)) {
+            if (skipIfNeeded(compactedMember, diskSpace)) {
                 return false;
             }
             if (sendingSnapshot) {
@@ -357,11 +357,11 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /**
-     * Returns whether to skip a member, and reports why. Members that are already defragmented are skipped, so that
+     * Returns whether a member is skipped, and reports and records why. Members that are already defragmented are skipped, so that
      * concurrent operations on two nodes choose the same member next. Members that may lack disk space are skipped too.
      * The operator can then repeat the command on that member's host, whose agent measures the disk directly.
      */
-    private boolean shouldSkip(MemberObservation member, GateView diskSpace) {
+    private boolean skipIfNeeded(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
         boolean hasFreePages = hasHeadroom(status.dbSizeInUse(), status.dbSize());
         boolean fitsQuota = quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());

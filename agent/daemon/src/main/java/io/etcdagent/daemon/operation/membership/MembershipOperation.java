@@ -108,7 +108,7 @@ abstract class MembershipOperation extends ResumableOperation {
 
     private Optional<ClusterView> confirmRemoval(MemberId member, String failure) throws OperationAbortedException {
         ClusterView cluster = observer.observeCluster();
-        if (!cluster.isListStale() && cluster.find(member).isPresent()) {
+        if (!cluster.isListUnconfirmed() && cluster.find(member).isPresent()) {
             String arguments = run.request().kind() == OperationKind.REMOVE ? " " + member.hex() : "";
             throw OperationAbortedException.failed(Notice.of(failure)
                     .withNext(
@@ -121,7 +121,7 @@ abstract class MembershipOperation extends ResumableOperation {
     @Override
     protected Optional<PendingWork> findResumeBlocker() {
         ClusterView cluster = observer.observeCluster();
-        if (cluster.members().isPresent() && !cluster.isListStale()) {
+        if (cluster.members().isPresent() && !cluster.isListUnconfirmed()) {
             return Optional.empty();
         }
         // The quorum may be permanently lost, so a rebuild must still be accepted.

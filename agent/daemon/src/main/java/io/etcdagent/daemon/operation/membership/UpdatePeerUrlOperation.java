@@ -109,7 +109,7 @@ public final class UpdatePeerUrlOperation extends MembershipOperation {
 
     /** Returns whether a quorum confirms that the member has exactly these peer URLs. */
     private boolean isListed(List<URI> urls, ClusterView cluster) {
-        return !cluster.isListStale()
+        return !cluster.isListUnconfirmed()
                 && cluster.find(member)
                         .filter(entry -> Set.copyOf(entry.peerUrls()).equals(Set.copyOf(urls)))
                         .isPresent();
@@ -164,7 +164,7 @@ public final class UpdatePeerUrlOperation extends MembershipOperation {
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
         updated = isListed(urls(), cluster);
-        boolean updatePending = !updated && !cluster.isListStale() && !urls().isEmpty();
+        boolean updatePending = !updated && !cluster.isListUnconfirmed() && !urls().isEmpty();
         boolean stopPending = observation.unit().filter(this::isStillRunning).isPresent();
         if (stopPending) {
             try {

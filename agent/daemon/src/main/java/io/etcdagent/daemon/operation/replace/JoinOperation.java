@@ -12,9 +12,9 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.JoinPlan;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
@@ -392,7 +392,7 @@ public final class JoinOperation extends MemberReplacement {
         switchToTarget();
         ClusterView cluster = observer.observeCluster();
         // The quorum of a replaced cluster does not return, so the join is resumed in order to fail.
-        if (!cluster.isListStale() || isSuperseded(cluster)) {
+        if (!cluster.isListUnconfirmed() || isSuperseded(cluster)) {
             return Optional.empty();
         }
         return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("Join " + run.id()

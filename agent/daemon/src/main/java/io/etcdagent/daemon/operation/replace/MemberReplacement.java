@@ -293,7 +293,7 @@ abstract class MemberReplacement extends ResumableOperation {
             return run.fail(Notice.of(run.checkpoint().kind().displayName() + " failed.")
                     .withDetail(SUPERSEDED));
         }
-        if (cluster.members().isEmpty() || cluster.isListStale()) {
+        if (cluster.members().isEmpty() || cluster.isListUnconfirmed()) {
             return unfinished(cause);
         }
         Optional<Member> newMember = findNewMember(cluster);
@@ -924,7 +924,7 @@ abstract class MemberReplacement extends ResumableOperation {
         ClusterView cluster = observer.observeCluster();
         requireNotSuperseded(cluster);
         Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
-        return configuredMember.isPresent() && cluster.members().isPresent() && !cluster.isListStale()
+        return configuredMember.isPresent() && cluster.members().isPresent() && !cluster.isListUnconfirmed()
                 ? Optional.of(new ReplacementContext(configuredMember.get(), cluster))
                 : Optional.empty();
     }

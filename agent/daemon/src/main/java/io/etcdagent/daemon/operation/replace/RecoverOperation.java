@@ -326,7 +326,7 @@ public final class RecoverOperation extends MemberReplacement {
             return Optional.empty();
         }
         ClusterView cluster = observer.observeCluster();
-        if (cluster.members().isEmpty() || cluster.isListStale()) {
+        if (cluster.members().isEmpty() || cluster.isListUnconfirmed()) {
             // An unconfirmed list could wrongly suggest that the member was already removed.
             return Optional.of(unfinished("Cannot read the member list without a quorum."));
         }
@@ -359,7 +359,7 @@ public final class RecoverOperation extends MemberReplacement {
     @Override
     protected Optional<PendingWork> findResumeBlocker() {
         ClusterView cluster = observer.observeCluster();
-        if (cluster.isListStale() && !isSuperseded(cluster)) {
+        if (cluster.isListUnconfirmed() && !isSuperseded(cluster)) {
             memberData.completeInstallation(run.checkpoint());
             // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
             return Optional.of(

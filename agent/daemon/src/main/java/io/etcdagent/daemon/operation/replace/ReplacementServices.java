@@ -5,7 +5,7 @@ import io.etcdagent.daemon.decision.nextstart.Preflight;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import java.util.function.Function;
 
 /**

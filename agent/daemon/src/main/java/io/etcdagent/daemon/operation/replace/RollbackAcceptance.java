@@ -18,11 +18,11 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Acceptance;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.protocol.AcceptedRollback;
@@ -210,7 +210,9 @@ public record RollbackAcceptance(
                     + cluster.otherClusters().get(0).describe() + ".");
         }
         if (replacement.isEmpty()) {
-            if (cluster.clusterMismatch().isPresent() || cluster.isListStale() || cluster.quorum() != Quorum.SERVING) {
+            if (cluster.clusterMismatch().isPresent()
+                    || cluster.isListUnconfirmed()
+                    || cluster.quorum() != Quorum.SERVING) {
                 throw notReady("The restored cluster has no quorum.");
             }
             // An acceptance would also clear findings that this agent cannot parse or show to the operator.

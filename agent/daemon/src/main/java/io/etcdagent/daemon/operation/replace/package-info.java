@@ -1,10 +1,9 @@
 /**
- * Operations that replace the local member or its whole cluster. They are registered with the operation engine as
- * {@link io.etcdagent.daemon.operation.ResumableProcedure}s, and they move old data aside instead of deleting it.
+ * Operations that replace the local member or its whole cluster. They move old data aside instead of deleting it.
  *
  * <ul>
- *   <li>{@link RecoverOperation} prepares the replacement of a dead member, and {@link MemberReplacement} performs the
- *       irreversible part.
+ *   <li>{@link MemberReplacement} gives this host a new member. {@link RecoverOperation} does that in the agent's own
+ *       cluster, and {@link JoinOperation} in any.
  *   <li>{@link RebuildOperation} creates a new single-member cluster after a permanent loss of quorum, from data that
  *       {@link RestoredData} stages.
  *   <li>{@link RollbackAcceptance} accepts a restore that was performed without the agents.

@@ -8,11 +8,12 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.UnitHistory.LastOperation;
+import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PendingWork;
@@ -91,24 +92,21 @@ final class RolloutWorker {
             RolloutStore store,
             AgentRegistry registry,
             Operations operations,
-            LocalEtcd localEtcd,
-            Coordination coordination,
+            OperationServices services,
             RolloutAuthorizer authorizer,
             UpgradeSteps upgradeSteps,
-            Duration verifyTimeout,
-            Duration hookTimeout,
             Time time,
             Duration gateTimeout,
             Runnable wakeUp) {
         this.store = store;
         this.registry = registry;
         this.operations = operations;
-        this.localEtcd = localEtcd;
-        this.coordination = coordination;
+        this.localEtcd = services.localEtcd();
+        this.coordination = services.coordination();
         this.authorizer = authorizer;
         this.upgradeSteps = upgradeSteps;
-        this.verifyTimeout = verifyTimeout;
-        this.hookTimeout = hookTimeout;
+        this.verifyTimeout = services.lifecycle().verifyTimeout();
+        this.hookTimeout = services.hookRunner().timeout();
         this.gateTimeout = gateTimeout;
         this.wakeUp = wakeUp;
         this.time = time;

@@ -9,12 +9,8 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.time.DedupLogger;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.ClusterObserver;
-import io.etcdagent.daemon.operation.Coordination;
-import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.IdempotencyKey;
-import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
@@ -82,12 +78,7 @@ public final class Rollouts implements AutoCloseable {
             RolloutStore store,
             AgentRegistry registry,
             Operations operations,
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            Coordination coordination,
-            GateCheck stopGates,
-            HookRunner hookRunner,
-            Duration verifyTimeout,
+            OperationServices services,
             Time time,
             EndedRollouts endedRollouts,
             RolloutAuthorizer authorizer,
@@ -99,31 +90,20 @@ public final class Rollouts implements AutoCloseable {
         this.upgradeSteps = upgradeSteps;
         this.endedRollouts = endedRollouts;
         this.store = store;
-        this.node = localEtcd::node;
+        this.node = services.localEtcd()::node;
         this.time = time;
         this.loop = new Loop("rollout", this::poll, time);
         this.planner = new RolloutPlanner(
                 store,
                 registry,
-                observer,
-                request -> operations.withPlan(stopGates.dryRun(request)),
-                hookRunner.hooks(),
+                services.observer(),
+                request -> operations.withPlan(services.gates().dryRun(request)),
+                services.hookRunner().hooks(),
                 authorizer,
                 hostChecks,
                 time);
         this.worker = new RolloutWorker(
-                store,
-                registry,
-                operations,
-                localEtcd,
-                coordination,
-                authorizer,
-                upgradeSteps,
-                verifyTimeout,
-                hookRunner.timeout(),
-                time,
-                gateTimeout,
-                loop::wake);
+                store, registry, operations, services, authorizer, upgradeSteps, time, gateTimeout, loop::wake);
         store.addListener(loop::wake);
         hostChecks.addListener(loop::wake);
     }

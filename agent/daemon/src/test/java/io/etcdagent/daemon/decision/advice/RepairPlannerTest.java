@@ -120,7 +120,7 @@ final class RepairPlannerTest {
                 case NONE -> {}
                 case NOSPACE, CORRUPT -> fixture.alarm(0, incident.name());
                 case LOST_WRITES -> fixture.lostWrites("Writes were lost.");
-                case OTHER_RECORD -> fixture.record(new RecordState.OwnedByOther("stopped", "m2"));
+                case OTHER_RECORD -> fixture.record(new RecordState.OwnedByOther("stopped"));
                 case OTHER_CLUSTER ->
                     fixture.unreachable(size, Liveness.ALIVE)
                             .otherCluster(size, rebuilt().members().orElseThrow());
@@ -282,7 +282,7 @@ final class RepairPlannerTest {
         if (command.equals("start")
                 && (state.needsNewData()
                         || (world.incident() == Incident.LOST_WRITES
-                                && state.quorum() == Quorum.SERVING
+                                && state.cluster().quorum() == Quorum.SERVING
                                 && world.isListed())
                         || state.cluster().successor().isPresent()
                         || state.uniqueWrites().level() == Level.CERTAIN)) {

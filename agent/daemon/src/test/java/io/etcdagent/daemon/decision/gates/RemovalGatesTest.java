@@ -12,6 +12,7 @@ import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
@@ -72,7 +73,7 @@ final class RemovalGatesTest {
                         "quorum-after-stop"),
                 arguments(
                         "another member's record",
-                        ClusterFixture.of(3).unreachable(3).record(new RecordState.OwnedByOther("m2", "host2")),
+                        ClusterFixture.of(3).unreachable(3).record(new RecordState.OwnedByOther("m2")),
                         "m3",
                         "no-other-disruption"));
     }
@@ -153,6 +154,6 @@ final class RemovalGatesTest {
         GateInput inputs = cluster.stopContext();
         RemovalContext context =
                 new RemovalContext(cluster.cluster(), member, inputs.lock(), inputs.record(), "etcd.service");
-        return Gate.joinNames(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));
+        return GateNames.join(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));
     }
 }

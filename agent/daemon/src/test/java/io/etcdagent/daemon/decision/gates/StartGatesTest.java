@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
@@ -117,7 +118,7 @@ class StartGatesTest extends AbstractGatesTest {
     }
 
     private void assertMismatch(GateId gate, ClusterFixture cluster) {
-        assertEquals(gate.wireName(), Gate.joinNames(failedGates(cluster)));
+        assertEquals(gate.wireName(), GateNames.join(failedGates(cluster)));
         assertTrue(StartGates.isMismatch(failedGates(cluster)));
     }
 
@@ -155,7 +156,7 @@ class StartGatesTest extends AbstractGatesTest {
         assertEquals(List.of(), failedGates(ClusterFixture.withLeader(3, 2).reportsLearner(1)));
         assertEquals(
                 "applied-caught-up",
-                Gate.joinNames(failedGates(
+                GateNames.join(failedGates(
                         ClusterFixture.withLeader(3, 2).reportsLearner(1).applied(1, 5))));
     }
 

@@ -219,7 +219,7 @@ class StopGatesTest extends AbstractGatesTest {
     private static Stream<GateCase> coordinationCases() {
         LockState expired = new LockState.Held(Duration.ofSeconds(-1), Duration.ZERO);
         RecordState removed = new RecordState.Removed("op-1");
-        RecordState ownedByOther = new RecordState.OwnedByOther("m2, restart op-2", "host2");
+        RecordState ownedByOther = new RecordState.OwnedByOther("m2, restart op-2");
         return Stream.of(
                 passing(
                         threeMembers().lock(new LockState.Held(TEN_SECONDS, TEN_SECONDS)),
@@ -302,7 +302,7 @@ class StopGatesTest extends AbstractGatesTest {
 
     @Test
     void rootCauses_unreachableCluster_omitDisruptionRecord() {
-        RecordState record = new RecordState.OwnedByOther("m2, restart op-2", "host2");
+        RecordState record = new RecordState.OwnedByOther("m2, restart op-2");
 
         assertRootCauses(threeMembers().noMemberList().record(record), GateId.CLUSTER_REACHABLE);
         assertRootCauses(threeMembers().record(record), GateId.NO_OTHER_DISRUPTION);

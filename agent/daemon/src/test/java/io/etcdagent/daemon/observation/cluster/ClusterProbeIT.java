@@ -123,7 +123,7 @@ class ClusterProbeIT {
 
             HealthReport report = TestObserver.report(view);
             assertEquals(ALL_MEMBERS, names(view));
-            assertTrue(view.isListStale());
+            assertTrue(view.isListUnconfirmed());
             assertFalse(report.node().stale());
             assertEquals(MemberVerdict.UNHEALTHY, verdict(report, cluster.member(0)));
             assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.member(1)));
@@ -144,7 +144,7 @@ class ClusterProbeIT {
             for (TestObserver observer : List.of(localObserver, remoteObserver)) {
                 ClusterView view = awaitSingleReason(() -> observeWithoutHanging(observer));
 
-                assertFalse(view.isListStale());
+                assertFalse(view.isListUnconfirmed());
                 assertEquals(ALL_MEMBERS, names(view));
                 HealthReport report = TestObserver.report(view);
                 assertEquals(Verdict.DEGRADED, report.cluster().verdict());
@@ -174,7 +174,7 @@ class ClusterProbeIT {
 
             assertEquals(Optional.of(id), view.localId());
             assertEquals(ALL_MEMBERS, names(view));
-            assertFalse(view.isListStale());
+            assertFalse(view.isListUnconfirmed());
             assertEquals(Verdict.DEGRADED, TestObserver.report(view).cluster().verdict());
         }
 
@@ -190,7 +190,7 @@ class ClusterProbeIT {
         assertEquals(List.of(), report.cluster().reasons());
         assertEquals(Verdict.HEALTHY, report.cluster().verdict());
         assertEquals(ALL_MEMBERS, names(view));
-        assertFalse(view.isListStale());
+        assertFalse(view.isListUnconfirmed());
         assertEquals(Optional.of(new MemberId(cluster.member(0).id())), view.localId());
         assertEquals(Optional.empty(), view.alarmsFailure());
         assertEquals(1, report.members().stream().filter(MemberHealth::leader).count());

@@ -43,7 +43,7 @@ class ClusterProbeMismatchIT {
                         "the mismatch is detected and the other members have a quorum",
                         TIMEOUT,
                         observer::observe,
-                        candidate -> !candidate.isListStale()
+                        candidate -> !candidate.isListUnconfirmed()
                                 && candidate.clusterMismatch().isPresent());
 
                 assertEquals(Optional.of(expectedMismatch(before, unrelated)), view.clusterMismatch());

@@ -2,11 +2,9 @@ package io.etcdagent.daemon.observation.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.host.systemd.BootId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -16,8 +14,6 @@ import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.testing.FakeUnit;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
-import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
@@ -61,7 +57,7 @@ class HealthMonitorIT {
     }
 
     @Test
-    void refresh_etcdStoppedExternally_reportsExternalChange() throws Exception {
+    void refresh_etcdStoppedExternally_reportsUnavailable() throws Exception {
         EtcdProcess member = cluster.member(0);
         try (TestObserver observer = TestObserver.forMember(member, stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL)) {
@@ -74,7 +70,6 @@ class HealthMonitorIT {
                         return monitor.report(AdditionalReasons.NONE).node().verdict();
                     },
                     Verdict.HEALTHY::equals);
-            assertNull(monitor.report(AdditionalReasons.NONE).node().externalChange());
 
             member.stop();
             assertEquals(
@@ -86,9 +81,6 @@ class HealthMonitorIT {
             assertEquals(
                     Verdict.UNAVAILABLE,
                     monitor.report(AdditionalReasons.NONE).cluster().verdict());
-            ExternalChange change = Objects.requireNonNull(
-                    monitor.report(AdditionalReasons.NONE).node().externalChange());
-            assertEquals(ExternalChangeKind.STOPPED, change.kind());
         } finally {
             if (!member.isRunning()) {
                 member.start();
@@ -281,7 +273,6 @@ class HealthMonitorIT {
         return new HealthMonitor(
                 observer.probe(),
                 unit,
-                new UnitHistory(stateDirectory, identity, BootId::read, Optional::empty, new SystemTime()),
                 new HealthReporter(identity, Duration.ofSeconds(30)),
                 interval,
                 new SystemTime());

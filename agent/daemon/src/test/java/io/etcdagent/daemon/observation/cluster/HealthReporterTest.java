@@ -19,8 +19,6 @@ import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HealthReport.ExternalChange;
-import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
@@ -293,23 +291,5 @@ class HealthReporterTest {
         assertEquals(DEGRADED, report.cluster().verdict());
         assertEquals(id(1).hex(), report.node().memberId());
         assertEquals(clusterId, report.cluster().id());
-    }
-
-    @Test
-    void report_externalChange_doesNotAffectVerdicts() {
-        ExternalChange change = new ExternalChange(ExternalChangeKind.RESTARTED, "now", "restarted manually");
-        HealthObservation healthy = threeMembers().observation();
-        HealthReport report = reporter.report(
-                new HealthObservation(
-                        healthy.cluster(),
-                        healthy.unit(),
-                        healthy.unitFailure(),
-                        healthy.observedAt(),
-                        Optional.of(change)),
-                RECENT_AGE,
-                AdditionalReasons.NONE);
-        assertEquals(change, report.node().externalChange());
-        assertEquals(HEALTHY, report.node().verdict());
-        assertEquals(HEALTHY, report.cluster().verdict());
     }
 }

@@ -71,7 +71,7 @@ class NewConnectionProbeIT {
             ClusterView replaced = await(observer, newCa, view -> hasFailures(view, TlsFailure.STALE_CA, 2));
             assertEquals(
                     Verdict.UNAVAILABLE, TestObserver.report(replaced).cluster().verdict());
-            assertFalse(replaced.isListStale(), "the cluster still has its quorum");
+            assertFalse(replaced.isListUnconfirmed(), "the cluster still has its quorum");
             assertEveryProbeIsRejected(observer.awaitConfirmedView(TIMEOUT), newCa);
         }
     }

@@ -60,7 +60,7 @@ public final class TestObserver implements AutoCloseable {
                 "the member list is confirmed",
                 timeout,
                 this::observe,
-                view -> !view.isListStale() && view.localId().isPresent());
+                view -> !view.isListUnconfirmed() && view.localId().isPresent());
     }
 
     /** Returns the health report for the view, with an unknown unit state. */

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.observation.cluster;
+package io.etcdagent.daemon.observation.rollback;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
-import io.etcdagent.daemon.observation.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.testing.DisruptibleClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;

@@ -1,0 +1,230 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.api.AgentRoutes;
+import io.etcdagent.daemon.api.http.HttpServer;
+import io.etcdagent.daemon.api.http.LoopbackListener;
+import io.etcdagent.daemon.api.http.Router.Route;
+import io.etcdagent.daemon.api.http.TlsListener;
+import io.etcdagent.daemon.api.http.UnixListener;
+import io.etcdagent.daemon.api.watchdog.StatusLine;
+import io.etcdagent.daemon.api.watchdog.SystemdNotifier;
+import io.etcdagent.daemon.api.watchdog.Watchdog;
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.ConfigReport;
+import io.etcdagent.daemon.config.ConfigTracker;
+import io.etcdagent.daemon.decision.nextstart.HostPreflight;
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.Credentials;
+import io.etcdagent.daemon.etcd.client.EtcdLogin;
+import io.etcdagent.daemon.etcd.client.GrpcConnections;
+import io.etcdagent.daemon.etcd.client.TlsFiles;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.host.files.StateDirectory;
+import io.etcdagent.daemon.host.systemd.BootId;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.operation.rollout.ClusterKey;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The daemon: {@link Agent} on a real host, with the API listeners and the systemd watchdog. */
+final class Daemon implements AutoCloseable {
+
+    private static final Logger log = LoggerFactory.getLogger(Daemon.class);
+
+    private final AgentConfig config;
+    private final Supplier<List<ConfigProblem>> configProblems;
+
+    private final Platform platform;
+    private final StateDirectory stateDirectory;
+    private final ThreadPools threads;
+    private final Optional<ClientTls> tls;
+    private final Agent.Host host;
+    private final Time time;
+    private final Agent agent;
+    private final List<Route> routes;
+
+    /** Empty unless the agent runs under systemd. */
+    private final Optional<Watchdog> watchdog;
+
+    // Set by start(), and read by request threads and the shutdown hook.
+    private volatile @Nullable TlsListener tlsListener;
+    private volatile @Nullable UnixListener unixListener;
+    private volatile @Nullable LoopbackListener metricsListener;
+
+    /**
+     * Creates all components and loads the saved state. Nothing runs until {@link #start} is called.
+     *
+     * @param configProblems the configuration problems to log after startup
+     * @param configLoader repeats the discovery of etcd's settings
+     */
+    Daemon(
+            AgentConfig config,
+            Supplier<List<ConfigProblem>> configProblems,
+            Supplier<ConfigReport> configLoader,
+            String version,
+            Platform platform)
+            throws IOException, UnitException {
+        this.config = config;
+        this.configProblems = configProblems;
+        this.platform = platform;
+        time = platform.time();
+
+        // Lock the directory first, so that a second agent fails to start.
+        stateDirectory = StateDirectory.lock(config.stateDirectory());
+        EtcdUnit unit = platform.createUnit(config, stateDirectory);
+        threads = new ThreadPools();
+        tls = config.tls().map(files -> new ClientTls(files, time::nanos));
+        Credentials credentials = new Credentials(
+                config.login(),
+                config.tls().flatMap(TlsFiles::cert),
+                config.keys().prefix());
+        ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
+        host = new Agent.Host(
+                new NodeIdentity(readHostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
+                unit,
+                platform.createHooks(config, stateDirectory),
+                platform.createBackupHooks(config, stateDirectory, time),
+                () -> ClusterKey.read(platform.clusterKeyFile()),
+                platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
+                BootId::read,
+                platform.createOperationStore(stateDirectory),
+                new GrpcConnections(
+                        threads.eventLoop,
+                        threads.socketType,
+                        threads.probeExecutor,
+                        tls,
+                        credentials,
+                        () -> configTracker.current().endpoint()),
+                tls,
+                threads.probeExecutor,
+                platform.notifyEnvironment().socket().isPresent(),
+                () -> Optional.ofNullable(tlsListener).flatMap(TlsListener::error));
+        agent = new Agent(configTracker, platform, host, time);
+        routes = new AgentRoutes(agent.api()).routes();
+
+        watchdog = createWatchdog();
+    }
+
+    /** Reads the host name from the kernel, because a DNS lookup can hang. */
+    private static String readHostName() {
+        try {
+            return Files.readString(Path.of("/proc/sys/kernel/hostname"), StandardCharsets.UTF_8)
+                    .strip();
+        } catch (IOException e) {
+            return "localhost";
+        }
+    }
+
+    /** Blocks until the agent must exit so that systemd restarts it, and returns the reason as a sentence. */
+    String awaitRestartRequest() throws InterruptedException {
+        return agent.selfRestart().await();
+    }
+
+    private Optional<Watchdog> createWatchdog() throws IOException {
+        SystemdNotifier.Environment systemd = platform.notifyEnvironment();
+        Map<String, Supplier<Duration>> timeSinceProgress = Map.of(
+                "health", () -> agent.cluster().health().timeSinceProgress().minus(config.healthInterval()),
+                "operation", agent.operations()::timeSinceProgress,
+                "rollout", agent.rollouts()::timeSinceProgress,
+                "registry", agent.registry()::timeSinceProgress);
+        return systemd.socket()
+                .map(socket -> new Watchdog(
+                        new SystemdNotifier(socket, threads.eventLoop)::send,
+                        systemd.watchdog(),
+                        threads.eventLoop,
+                        threads.workerExecutor,
+                        platform.stallTimeout(),
+                        timeSinceProgress,
+                        this::statusLine,
+                        time));
+    }
+
+    /** Returns the line shown by {@code systemctl status}. */
+    private String statusLine() {
+        if (!agent.cluster().health().hasChecked()) {
+            return "starting, waiting for the first health check";
+        }
+        return StatusLine.of(
+                agent.api().health().health(),
+                agent.operations().current(),
+                agent.operations().pendingWork().message());
+    }
+
+    /**
+     * Starts the agent. The control socket is opened first, because the agent must not stop or start etcd unless
+     * operators can control it.
+     */
+    void start() throws IOException, UnitException {
+        tlsListener = config.tlsListener()
+                .map(settings -> new TlsListener(settings, routes, threads.streamExecutor, time))
+                .orElse(null);
+        unixListener = UnixListener.open(
+                config.socket(),
+                routes,
+                HttpServer.Limits.local(),
+                threads.eventLoop,
+                threads.workerExecutor,
+                threads.observerExecutor,
+                threads.streamExecutor);
+        if (tlsListener != null) {
+            tlsListener.start();
+        }
+        // The control socket already serves requests, so readiness can be reported before the remaining steps.
+        watchdog.ifPresent(Watchdog::start);
+        metricsListener = config.metricsAddress()
+                .flatMap(address -> LoopbackListener.open(
+                        address, AgentRoutes.metrics(agent.api().metrics()), threads.eventLoop, threads.workerExecutor))
+                .orElse(null);
+        platform.initializeUnit(host.unit(), host.operationStore());
+        agent.start();
+        logConfigProblems();
+        log.info(
+                "Listening on {}, managing {} at {}",
+                config.socket(),
+                host.unit().name(),
+                config.endpoint());
+    }
+
+    private void logConfigProblems() {
+        configProblems.get().forEach(problem -> log.warn("{}", problem.describe()));
+        tls.flatMap(ClientTls::error).ifPresent(error -> log.warn("Cannot connect to etcd over TLS: {}", error));
+        config.login().flatMap(EtcdLogin::error).ifPresent(error -> log.warn("{}", error));
+    }
+
+    /** Stops the agent, even after a partial start. The listeners are closed first. Does not stop etcd. */
+    @Override
+    public void close() {
+        log.info("Shutting down without stopping etcd");
+        watchdog.ifPresent(Watchdog::close);
+        if (tlsListener != null) {
+            tlsListener.close();
+        }
+        if (metricsListener != null) {
+            metricsListener.close();
+        }
+        if (unixListener != null) {
+            unixListener.close();
+        }
+        agent.close();
+        host.connections().close();
+        threads.close();
+        try {
+            stateDirectory.close();
+        } catch (IOException e) {
+            log.warn("{}", e.getMessage());
+        }
+    }
+}

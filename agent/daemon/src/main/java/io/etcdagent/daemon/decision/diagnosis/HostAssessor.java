@@ -1,0 +1,129 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.decision.advice.RepairPlanner;
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.DataInspector;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites;
+import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterAccess;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
+
+/** Collects what the agent knows about its cluster, and has {@link Diagnostics} assess this host against it. */
+public final class HostAssessor {
+
+    private final Diagnostics diagnostics;
+    private final ClusterAccess cluster;
+    private final OtherClusterDetector otherClusters;
+    private final DataInspector inspector;
+    private final Preflight preflight;
+    private final Supplier<PreflightReport> latestPreflight;
+    private final Supplier<Optional<RebuildSource>> rebuildSource;
+    private final Supplier<Optional<LocalMember>> settings;
+
+    /** Each diagnosis holds a large part of etcd's log in memory, so only one runs at a time. */
+    private final Time.Mutex diagnosisMutex;
+
+    public HostAssessor(
+            Diagnostics diagnostics,
+            ClusterAccess cluster,
+            OtherClusterDetector otherClusters,
+            DataInspector inspector,
+            Preflight preflight,
+            Supplier<PreflightReport> latestPreflight,
+            Supplier<Optional<RebuildSource>> rebuildSource,
+            Supplier<Optional<LocalMember>> settings,
+            Time time) {
+        this.diagnostics = diagnostics;
+        this.cluster = cluster;
+        this.otherClusters = otherClusters;
+        this.inspector = inspector;
+        this.preflight = preflight;
+        this.latestPreflight = latestPreflight;
+        this.rebuildSource = rebuildSource;
+        this.settings = settings;
+        this.diagnosisMutex = time.mutex();
+    }
+
+    public DiagnosisReport diagnose(Intent intent) {
+        AtomicReference<DiagnosisReport> report = new AtomicReference<>();
+        diagnosisMutex.run(() -> {
+            HealthObservation observation = cluster.health().refreshOrUnknown();
+            report.set(diagnostics.diagnose(observation, readContext(observation, intent)));
+        });
+        return Objects.requireNonNull(report.get());
+    }
+
+    public Assessment assess(HealthObservation observation, Intent intent) {
+        return diagnostics.assess(observation, readContext(observation, intent));
+    }
+
+    private Context readContext(HealthObservation observation, Intent intent) {
+        ClusterView view = observation.cluster();
+        ClusterView target = view.successor()
+                .filter(successor -> !view.isSplit())
+                .map(successor -> otherClusters.preview(successor.members()))
+                .orElse(view);
+        return new Context(
+                intent,
+                target,
+                inspector.compare(observation, target),
+                preflight.check(target),
+                view.members().equals(target.members()) ? cachedDisruption() : readDisruption(target),
+                target.servingVoters().stream()
+                        .filter(otherClusters::refusesPeers)
+                        .toList(),
+                target.quorum() == Quorum.SERVING ? Optional.empty() : rebuildSource.get());
+    }
+
+    /** Returns the steps of the plan for the last health check. Does not block. */
+    public List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation) {
+        HealthObservation observation = cluster.health().latest();
+        // That preflight has not judged this host against a successor.
+        PreflightReport report =
+                observation.cluster().successor().isPresent() ? PreflightReport.PASSED : latestPreflight.get();
+        Context context = new Context(
+                intent,
+                observation.cluster(),
+                UniqueWrites.NONE,
+                report,
+                cachedDisruption().filter(record -> !endedOperation.equals(Optional.of(record.operation()))),
+                List.of(),
+                Optional.empty());
+        return RepairPlanner.plan(diagnostics.assessCached(observation, settings.get(), context))
+                .steps();
+    }
+
+    private Optional<Disruption> readDisruption(ClusterView otherCluster) {
+        try {
+            return cluster.disruptionRecordOf(otherCluster).read().map(StoredDisruption::disruption);
+        } catch (CoordinationException e) {
+            // The join's own gate reports a record that cannot be read.
+            return Optional.empty();
+        }
+    }
+
+    private Optional<Disruption> cachedDisruption() {
+        return cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Present present
+                ? Optional.of(present.stored().disruption())
+                : Optional.empty();
+    }
+}
