@@ -19,6 +19,7 @@ import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GateView;
@@ -159,10 +160,16 @@ public final class HealthApi implements AgentApi.Health {
                 operations.current().orElse(null),
                 disruption,
                 rollout,
-                operations.pendingWork().message().or(rollouts::lastError).orElse(null),
+                describePendingWork().or(rollouts::lastError).orElse(null),
                 // The otherCluster check is added only here, because the verdicts already account for it.
                 Stream.concat(checks.stream(), otherCluster.stream()).toList(),
                 nextSteps(report, problems, rollout));
+    }
+
+    /** The node's verdict already says why its member is unknown. */
+    private Optional<String> describePendingWork() {
+        PendingWork pending = operations.pendingWork();
+        return pending instanceof PendingWork.MemberUnknown ? Optional.empty() : pending.message();
     }
 
     /** The agent's own problems and the rollout get a step only if etcd needs none. */

@@ -549,6 +549,7 @@ public final class Operations implements AutoCloseable {
     private void execute(TrackedOperation tracked) throws InterruptedException {
         Operation operation = Objects.requireNonNull(tracked.operation());
         OperationRequest request = operation.run.request();
+        boolean resumed = operation.run.checkpoint().isCommittedMembershipChange();
         try {
             OperationResult result = runOperation(operation);
             nextResume = result.unfinished() && request.kind().changesMembership() ? time.after(RESUME_DELAY) : null;
@@ -563,7 +564,7 @@ public final class Operations implements AutoCloseable {
                         && operation.run.checkpoint().phase() == Phase.VERIFY
                         && !result.gates().isEmpty();
                 setPendingWork(unhealthy ? new PendingWork.MemberUnhealthy(notice) : new PendingWork.Cleanup(notice));
-            } else if (result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) {
+            } else if ((result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) || resumed) {
                 processPendingWork();
             }
             tracked.events().complete(withPlan(result, tracked.view().id()));

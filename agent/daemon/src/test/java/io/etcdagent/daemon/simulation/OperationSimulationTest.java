@@ -170,6 +170,12 @@ class OperationSimulationTest {
             long deadline = scheduler.deadlineAfter(TIMEOUT);
             while (!goal.getAsBoolean()) {
                 assertTrue(scheduler.nanos() < deadline, "the operation did not reach its goal");
+                if (request.kind() == OperationKind.RECOVER
+                        && etcd.node(target.name()).hasQuorum()) {
+                    // A reboot before the start inhibitor brings the old member back, and ends its recovery.
+                    target.unit().stopManually();
+                    settle();
+                }
                 Footprint before = footprint(target);
                 try {
                     // A join that was undone may have removed the member that it replaces.

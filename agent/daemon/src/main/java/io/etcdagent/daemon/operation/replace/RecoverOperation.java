@@ -339,7 +339,7 @@ public final class RecoverOperation extends MemberReplacement {
         if (cluster.isServing(deadMember.get())) {
             OperationResult result = OperationResult.of(
                     OperationState.FAILED,
-                    "Recovery abandoned: " + label + " was started externally and is healthy again.");
+                    "Recovery abandoned: " + label + " was started externally and is serving again.");
             try {
                 cleanUp();
                 return Optional.of(result);
