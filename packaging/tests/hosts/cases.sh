@@ -273,7 +273,7 @@ case_unit_gateway() {
     write_drop_in ExecStart= 'ExecStart=/usr/bin/etcd gateway start --endpoints=10.77.0.12:2379 --listen-addr=0.0.0.0:2379' Type=simple
     boot_host
     expect_config_output "this host has no member" 'gateway, not a member'
-    expect_output "restart refuses" 'refused|not a member|Cannot reach the agent|Incomplete response' sh -c 'before=$(systemctl show -P MainPID etcd)
+    expect_output "restart refuses" 'refused|not a member|member ID is unknown|Cannot reach the agent|Incomplete response' sh -c 'before=$(systemctl show -P MainPID etcd)
         etcd-agentctl restart --reason case; [ "$(systemctl show -P MainPID etcd)" = "$before" ] || echo RESTARTED'
     expect_no_match "restart leaves the unit running" RESTARTED echo "$output"
 }

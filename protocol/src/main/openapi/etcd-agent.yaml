@@ -23,8 +23,9 @@ info:
     A POST with an `Idempotency-Key` is safe to retry. Repeating the same key and request returns the operation or
     rollout that the first attempt started, even after an agent restart and, for rollouts, from any agent in the
     cluster. Reusing a key with a different request fails with idempotency-key-reused (422) and has no effect. Keys are
-    retained for the last 50 operations per node and the last 10 rollouts per cluster. A refused request starts nothing
-    and is evaluated again on retry. DELETE, unlock, pause, resume and abort identify their target or set a state, so
+    retained for the last 50 operations per node and the last 10 rollouts per cluster. A request that is answered with a problem
+    starts nothing and is evaluated again on retry. An operation that its gates refuse keeps its key, so another attempt
+    needs a new one. DELETE, unlock, pause, resume and abort identify their target or set a state, so
     they ignore the key. A dry run also ignores it, so the real request can use the same key.
 
     Streams are newline-delimited JSON (application/x-ndjson). An empty line is sent as a heartbeat after 15 seconds of
@@ -300,7 +301,7 @@ paths:
       operationId: startOperation
       x-role: operate
       summary: Start an operation on the local member
-      description: Returns immediately. Takes no query parameters.
+      description: Returns immediately. If a gate fails, the operation ends in the state `refused`. Takes no query parameters.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -24,7 +25,6 @@ import io.etcdagent.testkit.TestAgents;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
-import org.junit.jupiter.api.function.Executable;
 
 /** Tests restarts of a single member with real agents. */
 @ExtendWith(SharedClusterExtension.class)
@@ -85,11 +85,14 @@ final class AgentRestartIT {
                 result::toString);
         double initialRefusals = refusalCount(agent);
         for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT)) {
-            assertRefusedBecauseOfPeer(peer, () -> agent.submit(kind));
+            OperationView refused = agent.awaitResult(agent.submit(kind));
+            assertEquals(OperationState.REFUSED, refused.state());
+            assertRefusedBecauseOfPeer(peer, refused.gates());
         }
-        assertRefusedBecauseOfPeer(
-                peer,
+        AgentProblemException refusal = assertThrows(
+                AgentProblemException.class,
                 () -> agent.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test")));
+        assertRefusedBecauseOfPeer(peer, refusal.gates());
         assertEquals(initialRefusals + 4, refusalCount(agent));
         RolloutView plan = agent.startRollout(RolloutRequest.defaults().withDryRun(true));
         assertTrue(
@@ -103,13 +106,8 @@ final class AgentRestartIT {
         return agent.metrics().value("etcd_agent_gate_refusals_total", "gate", "others-healthy");
     }
 
-    private static void assertRefusedBecauseOfPeer(TestAgent peer, Executable request) {
-        AgentProblemException refusal = assertThrows(AgentProblemException.class, request);
-        assertTrue(
-                refusal.gates().stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY)),
-                refusal.gates().toString());
-        assertTrue(
-                refusal.gates().stream().anyMatch(gate -> gate.evidence().contains(peer.name())),
-                refusal.gates().toString());
+    private static void assertRefusedBecauseOfPeer(TestAgent peer, List<GateView> gates) {
+        assertTrue(gates.stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY)), gates.toString());
+        assertTrue(gates.stream().anyMatch(gate -> gate.evidence().contains(peer.name())), gates.toString());
     }
 }

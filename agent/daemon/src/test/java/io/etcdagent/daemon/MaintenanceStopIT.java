@@ -13,6 +13,8 @@ import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.AgentException;
@@ -54,9 +56,8 @@ final class MaintenanceStopIT {
         assertEquals(Phase.HOOK, record.phase());
 
         // The request is refused rather than queued, because the operator would not expect a delayed restart.
-        AgentProblemException refusal =
-                assertThrows(AgentProblemException.class, () -> peer.submit(OperationKind.RESTART));
-        assertEquals(409, refusal.problem().status());
+        OperationView refusal = peer.awaitResult(peer.submit(OperationKind.RESTART));
+        assertEquals(OperationState.REFUSED, refusal.state());
         assertTrue(
                 refusal.gates().stream().anyMatch(gate -> gate.evidence().contains("is stopped for maintenance")),
                 refusal.gates()::toString);

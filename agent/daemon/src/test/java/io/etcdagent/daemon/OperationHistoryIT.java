@@ -28,6 +28,7 @@ import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
@@ -113,7 +114,9 @@ final class OperationHistoryIT {
         Await.until(
                 "the record is removed", TIMEOUT, () -> agent.client().lock().disruption() == null);
         agent.awaitPendingWork("Cannot read the checkpoint " + checkpointFile);
-        for (OperationKind kind : EnumSet.range(OperationKind.RESTART, OperationKind.CLEAR_ALARM)) {
+        Set<OperationKind> kinds = EnumSet.range(OperationKind.RESTART, OperationKind.CLEAR_ALARM);
+        kinds.remove(OperationKind.REBOOT_LOCK);
+        for (OperationKind kind : kinds) {
             AgentProblemException refusal = assertThrows(AgentProblemException.class, () -> agent.submit(kind));
             assertTrue(
                     refusal.problem().detail().contains("mv " + checkpointFile),

@@ -391,6 +391,7 @@ final class CrashRecovery {
         // If a previous replacement found etcd down, the cleanup of that replacement determines whether etcd is
         // started.
         if (stoppingOperation != null
+                && stoppingOperation.mayHaveStoppedEtcd()
                 && !replacement.keepsMemberDown()
                 && !stoppingOperation.baselineOrNone().unitDown()
                 && !startIfSafe(stoppingOperation.operationId())) {

@@ -207,7 +207,9 @@ public record OperationCheckpoint(
 
     /** Returns the unfinished operation that the next checkpoint must preserve: this one or the previous one. */
     public Optional<OperationCheckpoint> findUnfinished() {
-        return mayHaveStoppedEtcd() ? Optional.of(this) : Optional.ofNullable(previous);
+        return mayHaveStoppedEtcd() || isCommittedMembershipChange()
+                ? Optional.of(this)
+                : Optional.ofNullable(previous);
     }
 
     public boolean hasReachedStart() {

@@ -511,7 +511,10 @@ public final class OperationRun {
             }
         }
         try {
-            store.write(checkpointWithPrevious().afterUndo(result.state()));
+            // An operation that is refused before its first phase has written no checkpoint.
+            if (previousLoaded) {
+                store.write(checkpointWithPrevious().afterUndo(result.state()));
+            }
         } catch (OperationStoreException e) {
             result = result.withPendingCleanup(e.getMessage());
         }

@@ -33,12 +33,12 @@ public abstract class ResumableOperation extends Operation {
      */
     protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
         OperationCheckpoint checkpoint = run.checkpoint();
+        if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
+            run.timerRenewal().disarm();
+        }
         // Reading the record requires a quorum, which the cluster may have lost permanently. A rebuild writes none.
         if (PhaseRules.mayHaveWrittenRecord(checkpoint.phase()) && checkpoint.kind() != OperationKind.REBUILD) {
             services.coordination().record().clearIfOwnedBy(run.id());
-        }
-        if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
-            run.timerRenewal().disarm();
         }
         services.coordination().store().write(checkpoint.afterUndo(OperationState.FAILED));
         log.warn(

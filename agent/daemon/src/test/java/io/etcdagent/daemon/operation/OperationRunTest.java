@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
 import static io.etcdagent.daemon.operation.EngineFixture.request;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -15,8 +16,11 @@ import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.Await;
 import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutorService;
@@ -27,7 +31,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests cancellation and long-running calls. */
+/** Tests cancellation, undoing and long-running calls. */
 @Timeout(600)
 class OperationRunTest {
 
@@ -40,13 +44,14 @@ class OperationRunTest {
     private final Time time = new AcceleratedTime(now::get, duration -> now.addAndGet(duration.toNanos()));
     private final Heartbeat heartbeat = new Heartbeat(time::nanos);
     private final TestConnections connections = TestConnections.plain();
+    private final InMemoryOperationStore store = new InMemoryOperationStore();
     private final TestEngine engine = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
             .newEngine(
                     new RecordingUnit(time::nanos),
                     () -> {
                         throw new AssertionError("Unexpected observation");
                     },
-                    new InMemoryOperationStore(),
+                    store,
                     time);
     private final OperationRun run = newRun();
 
@@ -73,6 +78,28 @@ class OperationRunTest {
 
         assertFalse(run.cancel());
         assertFalse(run.isCanceled());
+    }
+
+    @Test
+    void undo_beforeFirstPhase_keepsCheckpoint() {
+        store.checkpoint =
+                Optional.of(EngineFixture.checkpoint(OperationKind.DEFRAGMENT, Phase.DEFRAGMENT, null, null));
+        Optional<OperationCheckpoint> before = store.read();
+
+        run.undo(OperationAbortedException.refused(List.of()));
+
+        assertEquals(before, store.read());
+    }
+
+    @Test
+    void undo_removalIsUnfinished_restoresItsCheckpoint() throws Exception {
+        store.checkpoint = Optional.of(EngineFixture.checkpoint(OperationKind.REMOVE, Phase.REMOVE, null, null));
+        Optional<OperationCheckpoint> before = store.read();
+        run.enterPhase(Phase.QUEUE, "requesting the restart lock");
+
+        run.undo(OperationAbortedException.refused(List.of()));
+
+        assertEquals(before, store.read());
     }
 
     @Test
