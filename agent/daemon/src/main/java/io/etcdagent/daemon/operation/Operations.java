@@ -284,7 +284,8 @@ public final class Operations implements AutoCloseable {
     }
 
     private RequestRefusedException pendingWorkRefusal(OperationKind kind) {
-        return refusal(Reason.CONFLICT, kind, pendingWork.notice());
+        // Without a quorum, the first pass can outlast the wait. A client that awaits a restarting agent tries again.
+        return refusal(pendingWorkChecked ? Reason.CONFLICT : Reason.NOT_READY, kind, pendingWork.notice());
     }
 
     private Operation createOperation(

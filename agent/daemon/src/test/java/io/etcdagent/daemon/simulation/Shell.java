@@ -278,7 +278,8 @@ final class Shell {
             try {
                 return call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
             } catch (ApiException e) {
-                restarting = e.problem().type().equals(ProblemType.RESTARTING.uri());
+                restarting = e.problem().type().equals(ProblemType.RESTARTING.uri())
+                        || (restarting && e.problem().type().equals(ProblemType.NOT_READY.uri()));
                 if (!restarting || scheduler.nanos() >= deadline) {
                     throw e;
                 }
