@@ -91,7 +91,9 @@ scenario_advice_data_lost_during_maintenance() {
 
 scenario_advice_no_start_beside_fork() {
     local name
-    assert for_each_host kill_etcd && append_setting ETCD_FORCE_NEW_CLUSTER=true host1 && assert on_host host1 systemctl start etcd &&
+    # A clean stop saves host1's commit index. force-new-cluster discards the log beyond it, even if it has been applied.
+    assert kill_etcd host2 && assert kill_etcd host3 && assert on_host host1 systemctl stop etcd || return 1
+    append_setting ETCD_FORCE_NEW_CLUSTER=true host1 && assert on_host host1 systemctl start etcd &&
         remove_setting ETCD_FORCE_NEW_CLUSTER host1 && assert write_keys host1 /advice/forked 3 || return 1
     assert prints_no_start host2 diagnose && assert prints_no_start host2 health || return 1
     ! ctl host2 start && [ "$(main_pid host2 etcd)" = 0 ] || fail "host2 was started" || return 1

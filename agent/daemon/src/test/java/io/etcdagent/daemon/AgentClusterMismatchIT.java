@@ -1,12 +1,11 @@
 package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
@@ -36,7 +35,9 @@ final class AgentClusterMismatchIT {
                     TIMEOUT,
                     () -> agent.client().gates().gates().stream()
                             .anyMatch(gate -> NextStep.join(gate.next()).contains("etcd-agentctl accept-rollback")));
-            assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
+            assertEquals(
+                    OperationState.REFUSED,
+                    agent.awaitResult(agent.submit(OperationKind.RESTART)).state());
             Await.until(
                     "the agent has tried to register",
                     TIMEOUT,

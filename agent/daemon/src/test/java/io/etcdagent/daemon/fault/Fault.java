@@ -6,7 +6,6 @@ import io.etcdagent.testkit.Link;
 import io.etcdagent.testkit.TestAgent;
 import java.util.List;
 import java.util.Locale;
-import java.util.Optional;
 
 /** A fault that is injected while a restart is suspended at an {@link InjectionPoint}. */
 enum Fault {
@@ -26,7 +25,7 @@ enum Fault {
         void inject(FaultScenario scenario) {
             scenario.target().kill();
             scenario.cluster().revokeLock(scenario.target());
-            scenario.restartPeer().ifPresent(FaultScenario.SubmittedOperation::awaitFinished);
+            scenario.restartPeer().awaitFinished();
             scenario.target().start();
             scenario.target().awaitResponding();
             scenario.points().disarm();
@@ -53,10 +52,10 @@ enum Fault {
             scenario.advanceClockPastLease();
             FaultPoints peerPoints = FaultPoints.of(scenario.peer());
             peerPoints.arm(InjectionPoint.ETCD_STOP_AFTER.id());
-            Optional<FaultScenario.SubmittedOperation> peerRestart = scenario.restartPeer();
-            peerRestart.ifPresent(operation -> scenario.await(
+            FaultScenario.SubmittedOperation peerRestart = scenario.restartPeer();
+            scenario.await(
                     "the peer is suspended, finished or queued",
-                    () -> peerPoints.isReached() || operation.isFinishedOrQueued()));
+                    () -> peerPoints.isReached() || peerRestart.isFinishedOrQueued());
             // The agent resumes exactly where it was frozen.
             scenario.points().disarm();
             scenario.target().thaw();
@@ -65,7 +64,7 @@ enum Fault {
                     () -> scenario.operation().isFinishedOrQueued() || !scenario.isOriginalEtcdRunning());
             peerPoints.disarm();
             scenario.operation().awaitFinished();
-            peerRestart.ifPresent(FaultScenario.SubmittedOperation::awaitFinished);
+            peerRestart.awaitFinished();
         }
     },
 
@@ -114,7 +113,7 @@ enum Fault {
         /** The next agent must not acquire the lock while the record still exists, or its restart would be refused. */
         @Override
         void inject(FaultScenario scenario) {
-            FaultScenario.SubmittedOperation next = scenario.restartPeer().orElseThrow();
+            FaultScenario.SubmittedOperation next = scenario.restartPeer();
             next.awaitFinishedOrQueued();
             scenario.await("the restart is canceled", () -> {
                 scenario.target().client().cancelOperation(scenario.operation().id());

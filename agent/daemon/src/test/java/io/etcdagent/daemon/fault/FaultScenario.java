@@ -7,7 +7,6 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.Outage;
@@ -186,24 +185,20 @@ final class FaultScenario {
     }
 
     /**
-     * Requests a restart of the peer's member, and returns empty if it is refused immediately.
+     * Requests a restart of the peer's member.
      *
      * <p>If the target has a disruption record but is not in the lock queue, the restart must be refused because of the
      * record.
      */
-    Optional<SubmittedOperation> restartPeer() {
-        List<GateView> failedGates = new ArrayList<>();
+    SubmittedOperation restartPeer() {
         boolean recordWithoutLock = Await.until(
                 "the record and the lock queue are readable",
                 FaultCluster.TIMEOUT,
                 () -> cluster.hasDisruptionRecord() && !cluster.isInLockQueue(target),
                 ignored -> true);
-        Optional<SubmittedOperation> submitted = Await.until(
-                peer().name() + " responds",
-                FaultCluster.TIMEOUT,
-                () -> trySubmit(peer(), restart(null), failedGates),
-                ignored -> true);
+        SubmittedOperation submitted = submit(peer(), restart(null));
         if (recordWithoutLock) {
+            List<GateView> failedGates = submitted.awaitFinished().gates();
             require(
                     failedGates.stream().anyMatch(gate -> gate.is(GateId.NO_OTHER_DISRUPTION)),
                     peer().name() + " ignored the record of " + target.name() + ": " + failedGates);
@@ -211,28 +206,13 @@ final class FaultScenario {
         return submitted;
     }
 
-    /** Submits a request, retrying while the agent is busy or a gate fails. */
+    /** Submits a request, retrying while the agent is busy. */
     private static SubmittedOperation submit(TestAgent agent, OperationRequest request) {
-        List<GateView> failedGates = new ArrayList<>();
         return Await.until(
-                        agent.name() + " accepts " + request.kind().wireName(),
-                        FaultCluster.TIMEOUT,
-                        () -> trySubmit(agent, request, failedGates),
-                        Optional::isPresent)
-                .orElseThrow();
-    }
-
-    private static Optional<SubmittedOperation> trySubmit(
-            TestAgent agent, OperationRequest request, List<GateView> failedGates) throws AgentException {
-        try {
-            return Optional.of(new SubmittedOperation(agent, agent.submit(request)));
-        } catch (AgentProblemException e) {
-            if (e.gates().isEmpty()) {
-                throw e;
-            }
-            failedGates.addAll(e.gates());
-            return Optional.empty();
-        }
+                agent.name() + " accepts " + request.kind().wireName(),
+                FaultCluster.TIMEOUT,
+                () -> new SubmittedOperation(agent, agent.submit(request)),
+                ignored -> true);
     }
 
     private static OperationRequest restart(@Nullable String hook) {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -13,6 +14,7 @@ import io.etcdagent.daemon.simulation.SimulatedHost.DiskImage;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -285,6 +287,12 @@ class HarmfulChangeSimulationTest {
                 Verdict.HEALTHY, shell.health(host).orElseThrow().verdict()));
 
         acceptRollback(fixture);
+        // A fresh check reads the acceptance itself, so the periodic report comes first.
+        for (SimulatedHost host : fixture.hosts) {
+            HealthReport periodic = assertDoesNotThrow(
+                    () -> host.call(api -> api.health().health()).orElseThrow());
+            assertEquals(Verdict.HEALTHY, periodic.verdict());
+        }
         fixture.hosts.forEach(host ->
                 assertEquals(Verdict.HEALTHY, shell.health(host).orElseThrow().verdict()));
     }

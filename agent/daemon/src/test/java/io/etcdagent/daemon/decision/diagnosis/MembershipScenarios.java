@@ -55,7 +55,7 @@ final class MembershipScenarios {
                 FailureScenario.of(
                         "another-cluster",
                         MembershipScenarios::bootstrapOtherCluster,
-                        keepsRunning("cluster ID mismatch").diagnosedAs(DiagnosisId.CLUSTER_ID_MISMATCH)),
+                        keepsRunning("cluster ID mismatch").diagnosedWithoutLogAs(DiagnosisId.STRAY_MEMBER)),
                 FailureScenario.of(
                                 "data-of-another-member",
                                 MembershipScenarios::usePeerData,
