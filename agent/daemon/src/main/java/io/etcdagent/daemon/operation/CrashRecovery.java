@@ -583,7 +583,7 @@ final class CrashRecovery {
                 ? Notice.of(memberLabel + " has been stopped for maintenance since " + stop.startedAt() + ".")
                         .withNext(Steps.START)
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
-                        .withNext(NextCommands.RELEASE_REBOOT_LOCK);
+                        .withNext(Steps.RELEASE_REBOOT_LOCK);
         return notice.withDetail("Operation " + stop.operationId() + " was requested by " + stop.requestedBy()
                 + (stop.reason().isEmpty() ? "" : " (reason: " + stop.reason() + ")") + ".");
     }

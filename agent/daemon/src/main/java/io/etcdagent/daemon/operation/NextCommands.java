@@ -5,8 +5,6 @@ import io.etcdagent.protocol.NextStep;
 /** The next steps that several results and refusals share. */
 final class NextCommands {
 
-    static final NextStep RELEASE_REBOOT_LOCK =
-            new NextStep("To release the lock without a reboot", "etcd-agentctl start");
     static final NextStep STATUS = new NextStep("To check the progress", "etcd-agentctl health");
     static final NextStep LIST_OPERATIONS = new NextStep("To list the operations", "etcd-agentctl operations");
     static final NextStep AGENT_LOG = new NextStep("To read the agent's log", "journalctl -u etcd-agent");

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
+import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
@@ -290,8 +291,7 @@ public final class RepairPlanner {
     }
 
     private Plan acceptRestore() {
-        if (state.cluster().replacementCluster().orElseThrow().alarms().stream()
-                .anyMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
+        if (state.cluster().replacementCluster().orElseThrow().alarms().stream().anyMatch(Alarm::isNoSpace)) {
             // A snapshot includes the alarms, and the agent clears them only in its own cluster.
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
@@ -533,9 +533,7 @@ public final class RepairPlanner {
             case KEEP_STOPPED ->
                 Plan.of(
                         RepairAction.START,
-                        awaitsReboot
-                                ? new NextStep("To release the lock without a reboot", "etcd-agentctl start")
-                                : Steps.START.withPurpose("To end the maintenance"));
+                        awaitsReboot ? Steps.RELEASE_REBOOT_LOCK : Steps.START.withPurpose("To end the maintenance"));
             case OPERATING, KEEP_RUNNING -> AWAIT;
             case NONE ->
                 AWAIT.or(state.disruption()

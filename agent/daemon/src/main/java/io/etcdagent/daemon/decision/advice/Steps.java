@@ -23,6 +23,7 @@ import java.util.regex.Pattern;
 public final class Steps {
 
     public static final NextStep START = new NextStep("To start the member", "etcd-agentctl start");
+    public static final NextStep RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");
     public static final NextStep RECOVER =
             new NextStep("To replace the member (no data is deleted)", "etcd-agentctl recover");
     public static final NextStep LEAVE = new NextStep("To retire this host", "etcd-agentctl leave").optional();

@@ -55,13 +55,9 @@ public final class ClearAlarmGates {
     }
 
     private static GateResult noSpaceAlarm(ClusterView cluster) {
-        return cluster.alarms().stream().anyMatch(ClearAlarmGates::isNoSpace)
+        return cluster.alarms().stream().anyMatch(Alarm::isNoSpace)
                 ? pass("A NOSPACE alarm is active.")
                 : fail("No NOSPACE alarm is active, so there is nothing to clear.", SHOW_ALARMS);
-    }
-
-    public static boolean isNoSpace(Alarm alarm) {
-        return alarm.kind().equals("NOSPACE");
     }
 
     /**

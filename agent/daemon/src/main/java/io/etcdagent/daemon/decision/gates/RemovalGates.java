@@ -10,6 +10,7 @@ import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
@@ -175,7 +176,7 @@ public final class RemovalGates {
      * a dead member must first be removed without the lock.
      */
     private static GateResult acceptsWrites(OtherMembers others) {
-        if (others.cluster().alarms().stream().noneMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
+        if (others.cluster().alarms().stream().noneMatch(Alarm::isNoSpace)) {
             return pass("No NOSPACE alarm is active.");
         }
         return fail("The NOSPACE alarm prevents the agent from taking the restart lock.");

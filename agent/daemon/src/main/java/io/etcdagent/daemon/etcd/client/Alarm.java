@@ -62,4 +62,8 @@ public record Alarm(MemberId member, String kind) {
     int number() {
         return KINDS.contains(kind) ? KINDS.indexOf(kind) : Integer.parseInt(kind);
     }
+
+    public boolean isNoSpace() {
+        return kind.equals("NOSPACE");
+    }
 }

@@ -498,7 +498,7 @@ public final class ClearAlarmOperation extends Operation {
                 return;
             }
             alarms = services.etcd().call(CALL_TIMEOUT, EtcdConnection::alarms).stream()
-                    .filter(ClearAlarmGates::isNoSpace)
+                    .filter(Alarm::isNoSpace)
                     .toList();
         }
     }
