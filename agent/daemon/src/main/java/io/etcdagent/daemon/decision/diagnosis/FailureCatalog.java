@@ -89,7 +89,7 @@ final class FailureCatalog {
                     .preconditions(
                             Evidence::notServing, DiskEvidence::noRaftHistory, not(Evidence::peersExpectAnotherId))
                     .provenBy(Evidence::notServing, not(DiskEvidence::dataPresent), Evidence::previouslyJoined)
-                    .unless(ExitEvidence::needsDataDirectorySetting)
+                    .unless(ExitEvidence::needsDataDirectorySetting, DiskEvidence::walCorrupt)
                     .describe("The data of {member} is missing.")
                     .explain(
                             "The data directory was emptied, its volume is not mounted, or the settings point to another path.")
@@ -187,7 +187,7 @@ final class FailureCatalog {
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
+                    .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walInconsistent)
                     .describe("The WAL of {member} is inconsistent: entries that it records as committed are missing.")
                     .explain("etcd checks this at startup. The cause is a lost or truncated file.")
@@ -200,7 +200,7 @@ final class FailureCatalog {
                     .logPatterns("wal: max entry size limit exceeded")
                     .logPatterns("wal: slice bounds out of range")
                     .logPatterns("^(?:discovery failed: )?(?:proto: |unexpected EOF)")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
+                    .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walCorrupt)
                     .describe("The WAL of {member} is corrupt.")
                     .explain("etcd can repair only a torn write at the end of the WAL.")
@@ -210,7 +210,7 @@ final class FailureCatalog {
             failure(DiagnosisId.WAL_MISSING, FATAL)
                     .logPatterns(
                             "(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
+                    .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walIncomplete)
                     .describe("A WAL segment of {member} is missing.")
                     .explain("No segment contains the entries that follow the latest snapshot.")

@@ -60,7 +60,7 @@ final class DiskScenarios {
                 FailureScenario.of(
                         "wal-emptied",
                         cluster -> corruptSegment(cluster, segment -> Files.write(segment, new byte[0])),
-                        exits(2, "cannot use none as id").diagnosedWithoutLogAsRecoverable(DiagnosisId.WIPED)),
+                        exits(2, "cannot use none as id").diagnosedAsRecoverable(DiagnosisId.WAL_INCONSISTENT)),
                 FailureScenario.of(
                         "wal-bit-flipped",
                         cluster ->
