@@ -19,7 +19,7 @@ short_clusters := golden hosts-jvm integration quickstart
 long_cpu := packages image image-tools generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice power-cuts guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
+    procedures advice incidents-3.4 incidents-3.6 power-cuts guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
 # These jobs run five or more JVM agents.
 long_alone := double-failures quickstart-long
@@ -157,6 +157,8 @@ procedures: $(native)
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite procedures
 advice: $(native) etcd-3.6
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite advice
+incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-%
+	$(job) hosts 30 host_tests 450 --etcd $* --suite incidents
 security: $(native)
 	$(job) hosts 10 host_tests 300 --hosts 1 --suite security
 upgrade: $(native) etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7

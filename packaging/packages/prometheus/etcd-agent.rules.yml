@@ -122,13 +122,36 @@ groups:
           command: "etcd-agentctl alarms"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#recover-a-member-after-a-disk-snapshot-restore"
 
+      - alert: EtcdMemberSick
+        expr: >-
+          max by (member, member_id, finding) (etcd_agent_member_finding{impact="degraded"}) == 1
+          unless on (member_id) etcd_agent_disruption
+          unless on (member_id) etcd_agent:node_broken
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the finding {{ $labels.finding }}"
+          description: "The member serves, but clients notice the problem, or the member could not rejoin after a restart."
+          command: "etcd-agentctl health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#a-member-is-sick"
+
+      - alert: EtcdMemberAtRisk
+        expr: max by (member, member_id, finding) (etcd_agent_member_finding{finding=~"memory-limit|crashed",impact="warning"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the warning {{ $labels.finding }}"
+          description: "etcd is close to its memory limit, or systemd had to restart it."
+          command: "etcd-agentctl health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#a-member-is-sick"
+
       - alert: EtcdClusterDegraded
         expr: >-
           max by (cluster_id) (etcd_agent_cluster_verdict{verdict="degraded"}
           * on (job, instance) group_left (cluster_id) etcd_agent_node_info) == 1
           unless on (cluster_id) etcd_agent:node_broken
           unless on (cluster_id) ALERTS{alertstate="firing",alertname="EtcdDatabaseFull"}
-          unless on (cluster_id) (etcd_agent:node_info and on (member_id) ALERTS{alertstate="firing",alertname="EtcdAlarm"})
+          unless on (cluster_id) (etcd_agent:node_info and on (member_id) ALERTS{alertstate="firing",alertname=~"EtcdAlarm|EtcdMemberSick"})
         for: 15m
         labels: { severity: warning }
         annotations:

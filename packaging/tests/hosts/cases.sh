@@ -188,7 +188,7 @@ case_start_low_file_limit() {
     expect_healthy
     open_connections 120 &
     await 40 output_matches 'open-files' etcd-agentctl health
-    expect_health "reports the exhausted open file limit and LimitNOFILE=" 'critical +open-files.*LimitNOFILE='
+    expect_health "reports the exhausted open file limit and LimitNOFILE=" 'is (degraded|unavailable|unknown).*usable file descriptors open.*LimitNOFILE='
 }
 
 # open_connections COUNT: opens client connections and keeps them open.

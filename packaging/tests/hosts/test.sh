@@ -20,7 +20,7 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
-                   procedures, advice, large_database, packages, ansible or runbook; needs the Debian layout
+                   procedures, advice, incidents, large_database, packages, ansible or runbook; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
@@ -51,6 +51,7 @@ all_scenarios() {
     scenarios_in security.sh
     scenarios_in large_database.sh
     scenarios_in advice.sh
+    scenarios_in incidents.sh
     scenarios_in guard.sh
     scenarios_in membership.sh
     scenarios_needing_tools
@@ -160,11 +161,12 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|packages|ansible|runbook) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|packages|ansible|runbook) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
+    [[ ${selected[*]} != *incident_* ]] || require nft strace
     setup_cluster "$version" "$layout" "$count"
     start_observer || die "cannot start the workload"
     log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - start_time)) s; testing ${agent_package##*/}"

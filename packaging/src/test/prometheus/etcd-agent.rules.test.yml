@@ -205,6 +205,46 @@ tests:
       - expr: 'ALERTS{alertname="EtcdNoQuorum",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
+  - name: 'EtcdMemberSick: the disk stays slow'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="slow-disk",impact="degraded"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdMemberSick",alertstate="firing"}'
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdMemberSick",alertstate="firing",member="etcd-2",member_id="2b",finding="slow-disk",severity="warning"}'
+            value: 1
+  - name: 'EtcdMemberSick: the finding is a warning'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="memory-limit",impact="warning"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdMemberSick",alertstate="firing"}'
+        eval_time: 6m
+        exp_samples: []
+  - name: 'EtcdMemberAtRisk: memory is short'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="memory-limit",impact="warning"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdMemberAtRisk",alertstate="firing"}'
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdMemberAtRisk",alertstate="firing",member="etcd-2",member_id="2b",finding="memory-limit",severity="warning"}'
+            value: 1
+  - name: 'EtcdMemberAtRisk: the warning has its own alert'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="disk-free",impact="warning"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdMemberAtRisk",alertstate="firing"}'
+        eval_time: 6m
+        exp_samples: []
   - name: 'EtcdClusterDegraded: degraded for longer than a restart takes'
     interval: 1m
     input_series:

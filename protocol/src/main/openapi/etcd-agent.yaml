@@ -1044,7 +1044,7 @@ components:
 
     HealthReport:
       type: object
-      required: [verdict, cluster, members, node, checks, next]
+      required: [verdict, cluster, members, node, findings, checks, next]
       properties:
         verdict: { $ref: "#/components/schemas/Verdict", description: The worse of the cluster verdict and the node verdict. }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
@@ -1052,6 +1052,10 @@ components:
           type: array
           items: { $ref: "#/components/schemas/MemberHealth" }
         node: { $ref: "#/components/schemas/NodeHealth" }
+        findings:
+          type: array
+          description: What this agent has measured and the others have published about the members, most severe first.
+          items: { $ref: "#/components/schemas/MemberFinding" }
         operation: { $ref: "#/components/schemas/OperationView", description: The operation running on this node. }
         disruption:
           $ref: "#/components/schemas/DisruptionView"
@@ -1068,6 +1072,28 @@ components:
         next:
           type: array
           description: The steps that resolve the reported problems, most useful first.
+          items: { $ref: "#/components/schemas/NextStep" }
+
+    MemberFinding:
+      description: The cause of a problem with one or more members.
+      type: object
+      required: [id, memberIds, message, warning, ageMillis, next]
+      properties:
+        id: { type: string, description: "A `DiagnosisId`, such as slow-disk or rolled-back." }
+        memberIds:
+          type: array
+          description: The members at whose end the fault most likely is.
+          items: { type: string }
+        message: { type: string }
+        warning: { type: boolean, description: "Whether clients do not notice it, in which case it does not affect the verdicts." }
+        reportedBy:
+          type: string
+          description: |
+            The member whose agent has published the finding. Absent if it is this agent's own. Any client of etcd that
+            can write the agents' keys could have forged a published finding.
+        ageMillis: { type: integer, format: int64, description: "The time since it was published, or 0." }
+        next:
+          type: array
           items: { $ref: "#/components/schemas/NextStep" }
 
     CheckState:
@@ -1231,11 +1257,10 @@ components:
         - no-learner-joining
         - one-leader
         - caught-up
-        - stable-quorum
         - no-other-disruption
         - lock-available
         - same-member
-        - peer-tls
+        - peer-connectivity
         - disk-space
         - no-snapshot
         - preflight
@@ -1253,7 +1278,6 @@ components:
         - not-a-member
         - can-add-learner
         - unique-member
-        - peer-connectivity
         - no-quorum
         - data-source
         - intact-data
@@ -1283,7 +1307,7 @@ components:
 
     DiagnosisReport:
       type: object
-      required: [memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt, next]
+      required: [memberId, memberName, host, healthy, summary, findings, logTail, skippedChecks, checkedAt, next]
       properties:
         memberId: { type: string, description: Empty until the member has responded once. }
         memberName: { type: string }
@@ -1294,10 +1318,6 @@ components:
           type: array
           description: The problems found, root cause first.
           items: { $ref: "#/components/schemas/FindingView" }
-        ruledOut:
-          type: array
-          description: Possible causes that appear in etcd's log but were ruled out.
-          items: { $ref: "#/components/schemas/RuledOutView" }
         logTail:
           type: array
           description: The last lines of etcd's log, oldest first.
@@ -1353,7 +1373,9 @@ components:
          two-clusters, lost-writes, ca-not-reloaded, cluster-id-mismatch, member-id-mismatch, member-not-started,
          certificate-expired, certificate-authority, certificate-names, tls-rejected, member-stalled, no-quorum,
          quorum-unknown, corrupt, no-space, member-absent, member-flapping,
-         clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
+         clock-drift, peer-unreachable, slow-disk, disk-hung, process-frozen, crashed, cpu-starved, overloaded,
+         slow-network, frequent-elections, memory-limit, open-files, disk-free, certificate-expiry,
+         settings-rejected, crashed-loading-data,
          unknown-error, preflight, start-blocked, volume-not-mounted]
 
     RecoveryAdvice:
@@ -1364,15 +1386,6 @@ components:
         - operator-decision: the agent has too little information to decide.
       type: string
       x-extensible-enum: [recommended, not-recommended, operator-decision]
-
-    RuledOutView:
-      description: A possible cause that appears in etcd's log but was ruled out.
-      type: object
-      required: [id, line, reason]
-      properties:
-        id: { type: string }
-        line: { type: string, description: "The matching line from etcd's log, truncated." }
-        reason: { type: string, description: The reason why the failure does not apply. }
 
     LockView:
       type: object

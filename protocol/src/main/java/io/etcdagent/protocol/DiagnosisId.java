@@ -77,6 +77,17 @@ public enum DiagnosisId implements WireEnum {
     CLOCK_DRIFT,
     PEER_UNREACHABLE,
     SLOW_DISK,
+    DISK_HUNG,
+    PROCESS_FROZEN,
+    CRASHED,
+    CPU_STARVED,
+    OVERLOADED,
+    SLOW_NETWORK,
+    FREQUENT_ELECTIONS,
+    MEMORY_LIMIT,
+    OPEN_FILES,
+    DISK_FREE,
+    CERTIFICATE_EXPIRY,
 
     // Exits without a more specific diagnosis
     SETTINGS_REJECTED,

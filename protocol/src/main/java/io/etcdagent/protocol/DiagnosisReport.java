@@ -24,7 +24,7 @@ public record DiagnosisReport(
         boolean healthy,
         String summary,
         List<FindingView> findings,
-        List<RuledOutView> ruledOut,
+
         List<String> logTail,
         List<String> skippedChecks,
         String checkedAt,
@@ -32,7 +32,7 @@ public record DiagnosisReport(
         List<NextStep> next) {
 
     /** Returns a copy in which the parts that quote etcd's log are replaced. */
-    public DiagnosisReport withLogLines(List<FindingView> findings, List<RuledOutView> ruledOut, List<String> logTail) {
+    public DiagnosisReport withLogLines(List<FindingView> findings, List<String> logTail) {
         return new DiagnosisReport(
                 memberId,
                 memberName,
@@ -40,7 +40,6 @@ public record DiagnosisReport(
                 healthy,
                 summary,
                 findings,
-                ruledOut,
                 logTail,
                 skippedChecks,
                 checkedAt,
@@ -83,13 +82,4 @@ public record DiagnosisReport(
         /** The agent has too little information to decide. */
         OPERATOR_DECISION
     }
-
-    /**
-     * A possible cause that appears in etcd's log but was ruled out.
-     *
-     * @param line the truncated log line
-     * @param reason the reason the cause was ruled out
-     */
-    @Json
-    public record RuledOutView(String id, String line, String reason) {}
 }

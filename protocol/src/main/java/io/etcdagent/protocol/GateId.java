@@ -56,16 +56,15 @@ public enum GateId implements WireEnum {
             DEFRAGMENT,
             UPDATE_PEER_URL,
             LEAVE),
-    STABLE_QUORUM(
-            "The quorum would not depend on a member that keeps losing contact with the cluster.",
-            RESTART,
-            STOP,
-            DEFRAGMENT,
-            UPDATE_PEER_URL),
     NO_OTHER_DISRUPTION,
     LOCK_AVAILABLE,
     SAME_MEMBER,
-    PEER_TLS,
+    PEER_CONNECTIVITY(
+            "The member can make new connections to its peers, and they are stable.",
+            RESTART,
+            STOP,
+            START,
+            UPDATE_PEER_URL),
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
     PREFLIGHT(
@@ -103,7 +102,6 @@ public enum GateId implements WireEnum {
     NOT_A_MEMBER,
     CAN_ADD_LEARNER,
     UNIQUE_MEMBER,
-    PEER_CONNECTIVITY,
 
     // Before a rebuild
     NO_QUORUM,

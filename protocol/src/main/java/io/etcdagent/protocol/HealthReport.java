@@ -9,6 +9,7 @@ import org.jspecify.annotations.Nullable;
  * The response to {@code GET /v1/health}.
  *
  * @param verdict the worse of the cluster verdict and the node verdict
+ * @param findings what this agent has measured and the others have published about the members, most severe first
  * @param operation the operation running on this node, if any
  * @param disruption the disruption record as last read from etcd, if any
  * @param rollout the running or paused rollout as last read from etcd, if any
@@ -22,6 +23,7 @@ public record HealthReport(
         ClusterHealth cluster,
         List<MemberHealth> members,
         NodeHealth node,
+        List<MemberFinding> findings,
         @Nullable OperationView operation,
         @Nullable DisruptionView disruption,
         @Nullable RolloutView rollout,
@@ -43,6 +45,7 @@ public record HealthReport(
                 cluster,
                 members,
                 node,
+                List.of(),
                 null,
                 disruption,
                 rollout,
@@ -108,6 +111,26 @@ public record HealthReport(
             long dbSizeInUse,
             String version,
             @Nullable String error) {}
+
+    /**
+     * The cause of a problem with one or more members.
+     *
+     * @param id the wire name of a {@link DiagnosisId}
+     * @param memberIds the members at whose end the fault most likely is
+     * @param warning whether clients do not notice it, in which case it does not affect the verdicts
+     * @param reportedBy the member whose agent has published it, or null if it is this agent's. Any client of etcd that
+     *     can write the agents' keys could have forged a published finding
+     * @param ageMillis the time since it was published, or 0
+     */
+    @Json
+    public record MemberFinding(
+            String id,
+            List<String> memberIds,
+            String message,
+            boolean warning,
+            @Nullable String reportedBy,
+            long ageMillis,
+            List<NextStep> next) {}
 
     /** The health of a single member. */
     public enum MemberVerdict implements WireEnum {

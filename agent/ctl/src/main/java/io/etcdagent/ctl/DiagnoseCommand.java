@@ -5,7 +5,6 @@ import static io.etcdagent.ctl.terminal.Text.formatMember;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.client.AgentException;
 import java.util.ArrayList;
@@ -45,11 +44,6 @@ final class DiagnoseCommand implements Subcommand {
                 lines.add("");
             }
             addFinding(findings.get(i), i == 0 ? Color.RED.apply("PROBLEM") : Color.YELLOW.apply("ALSO"), lines);
-        }
-        for (RuledOutView ruledOut : report.ruledOut()) {
-            lines.add("");
-            lines.add(Color.FAINT.apply("Ruled out ") + ruledOut.id() + ": " + ruledOut.reason());
-            lines.add("  Log:      " + ruledOut.line());
         }
         for (String skippedCheck : report.skippedChecks()) {
             lines.add("");

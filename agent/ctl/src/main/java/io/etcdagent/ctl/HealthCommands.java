@@ -13,6 +13,7 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.MemberFinding;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -29,6 +30,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -38,6 +40,8 @@ import picocli.CommandLine.Option;
 final class HealthCommands {
 
     private static final double SECONDS_PER_DAY = 86_400;
+    private static final int MAX_HEADLINE_LENGTH = 100;
+    private static final Pattern DETAILS = Pattern.compile("(?<!Result:)(?<=[.:]) | (?=[(]reported by )");
     private static final Pattern SENTENCE_BREAK = Pattern.compile("(?<=\\.) (?=[A-Z])");
 
     private HealthCommands() {}
@@ -71,7 +75,11 @@ final class HealthCommands {
 
         private List<String> format(HealthReport report) {
             List<String> lines = formatVerdicts(report.cluster(), report.node(), report.disruption());
+            List<MemberFinding> warnings = unreportedWarnings(report);
+            warnings.forEach(warning -> lines.add(Color.YELLOW.apply("Warning: ") + warning.message()));
             lines.addAll(formatActivity(report));
+            lines.replaceAll(line -> omitIds(line, report.members()));
+            splitHeadline(lines);
             lines.add("");
             // The cluster's reasons already include the errors of the members.
             lines.addAll(formatMembers(report.members(), null));
@@ -80,10 +88,15 @@ final class HealthCommands {
                 lines.add(tolerance.describe());
             }
             if (detail) {
-                lines.add("Agent version " + report.node().agentVersion());
+                lines.add(formatUnit(report.node().unit()));
+                lines.add("Agent version " + report.node().agentVersion()
+                        + prefixed(", cluster ", report.cluster().id()));
             }
             lines.addAll(detail ? formatAllChecks(report.checks()) : formatWarnings(unreportedChecks(report)));
-            lines.addAll(NoticeLayout.formatNextSteps(report.next()));
+            lines.addAll(NoticeLayout.formatNextSteps(
+                    report.next().isEmpty() && !warnings.isEmpty()
+                            ? warnings.get(0).next()
+                            : report.next()));
             return lines;
         }
     }
@@ -168,23 +181,51 @@ final class HealthCommands {
     }
 
     private static List<String> formatCluster(ClusterHealth cluster, Set<String> printedReasons) {
-        return formatVerdict(
-                "Cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printedReasons);
+        return formatVerdict("Cluster", cluster.verdict(), cluster.reasons(), printedReasons);
     }
 
     private static List<String> formatNode(NodeHealth node, Set<String> printedReasons) {
         String id = node.memberId();
         String subject =
                 "Member " + formatMember(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
-        List<String> lines = formatVerdict(subject, node.verdict(), node.reasons(), printedReasons);
-        UnitView unit = node.unit();
-        if (!unit.isDown()) {
-            lines.add(formatUnit(unit));
-        } else if (unit.since() != null) {
-            // If the unit is down, the node's reasons already include its state.
-            lines.add("Unit " + unit.name() + " last changed state at " + unit.since() + formatPid(unit));
+        return formatVerdict(subject, node.verdict(), node.reasons(), printedReasons);
+    }
+
+    /** Returns the warnings that are neither a reason for a verdict nor a check of this node. */
+    private static List<MemberFinding> unreportedWarnings(HealthReport report) {
+        return report.findings().stream()
+                .filter(finding ->
+                        finding.warning() && !report.cluster().reasons().contains(finding.message()))
+                .filter(finding -> finding.reportedBy() != null
+                        || report.checks().stream()
+                                .noneMatch(check -> check.id().equals(finding.id())))
+                .toList();
+    }
+
+    /** The table has the IDs. They stay only where a name is ambiguous. */
+    private static String omitIds(String line, List<MemberHealth> members) {
+        String result = line;
+        for (MemberHealth member : members) {
+            if (!member.name().isEmpty()
+                    && members.stream()
+                                    .filter(other -> other.name().equals(member.name()))
+                                    .count()
+                            == 1) {
+                result = result.replace(formatMember(member.name(), member.id()), member.name());
+            }
         }
-        return lines;
+        return result;
+    }
+
+    /** Moves the source or the details of the cause to the next line if the first one is too long. */
+    private static void splitHeadline(List<String> lines) {
+        String headline = lines.get(0);
+        Matcher details = DETAILS.matcher(headline);
+        // The color of the verdict takes two characters.
+        if (headline.length() > MAX_HEADLINE_LENGTH + 2 && details.find(headline.indexOf(": ") + 2)) {
+            lines.set(0, headline.substring(0, details.start()));
+            lines.add(1, "    " + headline.substring(details.end()));
+        }
     }
 
     private static List<String> formatVerdict(
@@ -317,7 +358,8 @@ final class HealthCommands {
     /** Returns the checks whose message has not been printed as a reason for the node's verdict. */
     private static List<CheckView> unreportedChecks(HealthReport report) {
         return report.checks().stream()
-                .filter(check -> !report.node().reasons().contains(check.message()))
+                .filter(check ->
+                        report.node().reasons().stream().noneMatch(reason -> reason.startsWith(check.message())))
                 .toList();
     }
 

@@ -28,7 +28,7 @@ final class FailureGoldenIT {
 
             failedNode.agent().destroyEtcd();
             cluster.awaitVerdict(survivor, Verdict.DEGRADED);
-            cluster.awaitUnitDown(failedNode);
+            cluster.awaitFinding(failedNode, survivor);
             cluster.comment("The etcd process of etcd-3 was killed.");
             cluster.run(survivor, "health");
             cluster.run(survivor, "health -o classic");

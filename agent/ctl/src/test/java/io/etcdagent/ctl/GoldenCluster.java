@@ -134,6 +134,16 @@ final class GoldenCluster implements AutoCloseable {
                 () -> node.agent().client().health().node().unit().mainPid() == 0);
     }
 
+    /** Waits until the nodes know why a member is down, which its agent finds out in the background. */
+    void awaitFinding(Node... nodes) {
+        for (Node node : nodes) {
+            Await.until(
+                    "the cause is known",
+                    TIMEOUT,
+                    () -> !node.agent().client().freshHealth().findings().isEmpty());
+        }
+    }
+
     /**
      * Waits until the node's member has lost its leader and the member list is stale, because the output depends on
      * both.

@@ -20,7 +20,6 @@ import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -78,8 +77,22 @@ final class InspectCommandsTest extends CtlFixture {
 
         String colored = ctl("health").out();
 
-        assertTrue(colored.startsWith("Cluster cdf8 is \u001b[32mhealthy\u001b[m\n"), colored);
+        assertTrue(colored.startsWith("Cluster is \u001b[32mhealthy\u001b[m\n"), colored);
         assertEquals(plain, colored.replaceAll("\u001b\\[[0-9]*m", ""));
+    }
+
+    @Test
+    void health_longCause_fitsFirstLineAndLeavesIdsToTable() throws IOException {
+        String reason = UNHEALTHY_MEMBER.name() + " (" + UNHEALTHY_MEMBER.id() + ") is down because " + "x".repeat(45);
+        ClusterHealth cluster =
+                new ClusterHealth("cdf8", Verdict.DEGRADED, List.of(reason + " (reported by e3, 4 s ago)."), null);
+        startAgent(json(new HealthReport(cluster, List.of(UNHEALTHY_MEMBER), HEALTHY_NODE, null, null)));
+
+        assertEquals(
+                List.of(
+                        "Cluster is degraded: " + UNHEALTHY_MEMBER.name() + " is down because " + "x".repeat(45),
+                        "    (reported by e3, 4 s ago)."),
+                ctl("health").out().lines().limit(2).toList());
     }
 
     @Test
@@ -124,7 +137,7 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertEquals(new CtlResult(5, """
                 Member etcd-1 (1f) on host1 is unavailable: etcd.service has failed (Result: exit-code)
-                Cluster cdf8 is healthy
+                Cluster is healthy
 
                 No member list is available.
                 """, ""), ctl("health"));
@@ -186,6 +199,7 @@ final class InspectCommandsTest extends CtlFixture {
                 HEALTHY_CLUSTER,
                 List.of(),
                 HEALTHY_NODE,
+                List.of(),
                 null,
                 null,
                 null,
@@ -213,7 +227,7 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
-    void diagnose_finding_printsEscapedLogLineAndRuledOutCauses() throws IOException {
+    void diagnose_finding_printsEscapedLogLine() throws IOException {
         FindingView finding = new FindingView(
                 "rolled-back",
                 "Diagnosis.",
@@ -222,24 +236,23 @@ final class InspectCommandsTest extends CtlFixture {
                 List.of(),
                 "Caution.",
                 RecoveryAdvice.NOT_RECOMMENDED);
-        startAgent(diagnosis(List.of(finding), List.of(new RuledOutView("wiped", "lastIndex(0)", "Data exists."))));
+        startAgent(diagnosis(List.of(finding)));
 
         CtlResult result = ctl("diagnose");
 
-        assertOutContains("  Log:      panic: \\u001b[2J\n", result);
-        assertEquals(1, assertOutContains("Ruled out wiped: Data exists.\n  Log:      lastIndex(0)\n", result));
+        assertEquals(1, assertOutContains("  Log:      panic: \\u001b[2J\n", result));
         assertFalse(result.out().contains("last log line"), result.out());
     }
 
     @Test
     void diagnose_unknownCause_printsLogTail() throws IOException {
-        startAgent(diagnosis(List.of(), List.of()));
+        startAgent(diagnosis(List.of()));
 
         assertEquals(1, assertOutContains("Last lines of the etcd log:\n  last log line\n", ctl("diagnose")));
         assertEquals(1, assertOutContains("\"logTail\"", ctl("diagnose", "-o", "json")));
     }
 
-    private static Script diagnosis(List<FindingView> findings, List<RuledOutView> ruledOut) {
+    private static Script diagnosis(List<FindingView> findings) {
         return json(new DiagnosisReport(
                 "1f",
                 "etcd-1",
@@ -247,7 +260,6 @@ final class InspectCommandsTest extends CtlFixture {
                 false,
                 "Summary.",
                 findings,
-                ruledOut,
                 List.of("last log line"),
                 List.of(),
                 STARTED_AT,

@@ -27,7 +27,7 @@ final class MembershipGoldenIT {
             cluster.run(survivor, "remove -y " + survivor.agent().name());
             cluster.run(survivor, "remove -y etcd-9");
             failedNode.agent().destroyEtcd();
-            cluster.awaitUnitDown(failedNode);
+            cluster.awaitFinding(failedNode, leader);
             cluster.comment("The etcd process of etcd-3 was killed.");
             cluster.run(leader, "leave -y");
             cluster.run(survivor, "remove " + failedNode.agent().name(), "y");

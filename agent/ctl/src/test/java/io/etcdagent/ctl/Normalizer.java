@@ -89,10 +89,11 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
         addRule("(?m)^  <elapsed>  (snapshot +received|bootstrap +staged) .*\\n", "");
         addRule("(?m)^  > etcd-.*\\n", "");
-        // etcd probes its peers periodically, so it may or may not notice a short outage.
-        addRule("(?m)^\\nRuled out peer-unreachable: .*\\n  Log: .*\\n", "");
-        // On a busy machine, etcd reports slow requests and mistakes a delayed probe for clock drift.
-        addRule("(?m)^\\n(Ruled out|ALSO) (slow-disk|clock-drift): .*\\n(  .*\\n)+", "");
+        // Whether the first line of health is too long depends on the name of the machine.
+        addRule("(?m)^((?:Cluster|Member .*) is \\w+: .*)\\n {4}", "$1 ");
+        addRule("(\\(reported by [^,]+), [^)]+ ago\\)", "$1, <age> ago)");
+        // On a busy machine, etcd mistakes a delayed probe for clock drift.
+        addRule("(?m)^\\nALSO clock-drift: .*\\n(  .*\\n)+", "");
     }
 
     private void addRule(String regex, String replacement) {

@@ -18,11 +18,13 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.config.KeySpace;
 import io.etcdagent.daemon.config.SelfRestart;
+import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
 import io.etcdagent.daemon.decision.diagnosis.Diagnostics;
 import io.etcdagent.daemon.decision.diagnosis.DiskReader;
+import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
 import io.etcdagent.daemon.decision.nextstart.PendingRestartCheck;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
@@ -55,15 +57,18 @@ import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe.BootstrapPeers;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.ConnectivityMonitor;
+import io.etcdagent.daemon.observation.cluster.ConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthReporter;
 import io.etcdagent.daemon.observation.cluster.MemberCache;
 import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.observation.cluster.NewConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.PeerDialer;
+import io.etcdagent.daemon.observation.cluster.RecentEvents;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
@@ -79,10 +84,10 @@ import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.PeerCheck;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
-import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
@@ -154,7 +159,7 @@ public final class Agent implements AutoCloseable {
     private final LocalIdentity identity;
     private final AgentRegistry registry;
     private final OtherClusterDetector otherClusters;
-    private final ConnectivityMonitor connectivity;
+
     private final NodeMonitor nodeMonitor;
     private final DiskSpaceReports diskSpace;
 
@@ -168,6 +173,7 @@ public final class Agent implements AutoCloseable {
     private final Backups backups;
     private final OperationServices services;
     private final Operations operations;
+    private final FindingExchange findings;
     private final Guard guard;
     private final Rollouts rollouts;
     private final Optional<DefragmentScheduler> defragmentScheduler;
@@ -206,12 +212,6 @@ public final class Agent implements AutoCloseable {
                 cluster::switchTo,
                 members -> cluster.preview(members, rollbacks::publishedLosses),
                 time);
-        connectivity = new ConnectivityMonitor(
-                connections,
-                platform.network().newHttpClient(host.tls(), time::nanos),
-                () -> cluster.sharedState().disruption().state(),
-                host.probeExecutor(),
-                time);
         nodeMonitor = newNodeMonitor();
         diskSpace = new DiskSpaceReports(
                 cluster.sharedState(),
@@ -236,6 +236,13 @@ public final class Agent implements AutoCloseable {
         backups = newBackups();
         services = newOperationServices();
         operations = newOperations();
+        findings = new FindingExchange(
+                cluster.sharedState(),
+                keys,
+                operations::intent,
+                () -> assessor.examine(operations.intent()),
+                registry::lease,
+                time);
         guard = new Guard(services.localEtcd(), cluster.health(), services.coordination(), operations, time);
         rollouts = newRollouts();
         defragmentScheduler = config.defragmentWindow()
@@ -254,12 +261,13 @@ public final class Agent implements AutoCloseable {
     // ---- lifecycle ----
 
     public void start() {
-        NewConnectionProbe newConnections = new NewConnectionProbe(
+        ConnectionProbe newConnections = new ConnectionProbe(
                 connections,
                 host.tls(),
-                config.member().flatMap(LocalMember::peerClientFiles).map(files -> new ClientTls(files, time::nanos)),
+                new PeerDialer(this::settings, platform.network(), time),
                 host.probeExecutor(),
                 time);
+        RecentEvents events = new RecentEvents(host.unit());
         // These steps complete each health check, in this order.
         cluster.health()
                 .start(
@@ -268,8 +276,10 @@ public final class Agent implements AutoCloseable {
                                         .orElse(view))
                                 : view,
                         (view, unit, onDemand) -> switchToRestoredCluster(otherClusters.annotate(view)),
-                        (view, unit, onDemand) -> newConnections.apply(view, onDemand),
-                        (view, unit, onDemand) -> connectivity.annotate(view),
+                        newConnections::apply,
+                        (view, unit, onDemand) -> events.apply(
+                                view, unit, cluster.sharedState().disruption().state()),
+                        (view, unit, onDemand) -> findings.annotate(view.withFindings(hostFindings(view)), unit),
                         (view, unit, onDemand) -> {
                             preflightMonitor.onHealthCheck(view, unit);
                             return guard.track(
@@ -277,7 +287,7 @@ public final class Agent implements AutoCloseable {
                         });
         cluster.sharedState().start();
         otherClusters.start();
-        connectivity.start();
+
         nodeMonitor.start();
         preflightMonitor.start();
         rollbacks.start(cluster.health()::latestFull, cluster.sharedState(), config.healthInterval());
@@ -287,6 +297,7 @@ public final class Agent implements AutoCloseable {
         defragmentScheduler.ifPresent(DefragmentScheduler::start);
         // These write to etcd under the registry's lease.
         diskSpace.start();
+        findings.start();
         backups.start();
     }
 
@@ -298,12 +309,13 @@ public final class Agent implements AutoCloseable {
         // An operation may still have to start etcd, so it must not wait for a backup on a hung disk.
         operations.close();
         backups.close();
+        findings.close();
         diskSpace.close();
         registry.close();
         rollbacks.close();
         preflightMonitor.close();
         nodeMonitor.close();
-        connectivity.close();
+
         otherClusters.close();
         cluster.sharedState().close();
         cluster.health().close();
@@ -369,9 +381,21 @@ public final class Agent implements AutoCloseable {
                 platform.network().newHttpClient(host.tls(), time::nanos),
                 cluster::latestView,
                 () -> cluster.health().latest().unit().map(UnitState::mainPid).orElse(0L),
+                host.unit()::memoryLimit,
                 config.thresholds(),
                 platform.nodeCheckInterval(),
                 time);
+    }
+
+    /** Returns what was measured on this host. A failed connection of the agent explains one of etcd. */
+    private List<Finding> hostFindings(ClusterView view) {
+        boolean connected = view.findings().stream().noneMatch(Finding::isOutboundFailure);
+        return Stream.concat(
+                        nodeMonitor.findings().stream()
+                                .filter(finding -> connected || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT),
+                        view.localId().stream()
+                                .flatMap(id -> NodeMonitor.toFindings(preflightMonitor.latestChecks(), id)))
+                .toList();
     }
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
@@ -403,7 +427,7 @@ public final class Agent implements AutoCloseable {
         Diagnostics diagnostics = new Diagnostics(
                 host.identity(),
                 host.unit(),
-                () -> platform.discover(config.unit()).member().or(config::member),
+                this::discoverSettings,
                 host.operationStore()::lastOperation,
                 new DiskReader(LockTable.system(), time::nanos),
                 rollbacks::marks);
@@ -457,7 +481,7 @@ public final class Agent implements AutoCloseable {
                         platform.etcdSearchPath(),
                         platform.processLauncher()),
                 new DataInspector(this::settings, connections, keys, rollbacks::highWaterMark),
-                new PeerCheck(config.member(), platform.network(), time),
+                new PeerCheck(this::discoverSettings, platform.network(), time),
                 host.preflight(),
                 otherClusters,
                 rollbacks,
@@ -604,6 +628,8 @@ public final class Agent implements AutoCloseable {
                 guard,
                 identity::node,
                 () -> assessor.diagnose(operations.intent()),
+                (finding, view) ->
+                        FindingSteps.of(finding, view, host.identity().manualCommands(), settings()),
                 this::localProblems,
                 () -> invalidValues.describe(
                         EtcdctlCommand.of(latestView(), config.member()),
@@ -628,6 +654,11 @@ public final class Agent implements AutoCloseable {
 
     private Optional<LocalMember> settings() {
         return configTracker.current().member();
+    }
+
+    /** Asks systemd, because the settings of the next start apply as soon as etcd is down. */
+    private Optional<LocalMember> discoverSettings() {
+        return platform.discover(config.unit()).member().or(config::member);
     }
 
     private URI endpoint() {

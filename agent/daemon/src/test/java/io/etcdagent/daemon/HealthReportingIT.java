@@ -15,6 +15,7 @@ import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Verdict;
@@ -28,6 +29,8 @@ import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -49,7 +52,11 @@ final class HealthReportingIT {
         assertEquals(
                 Stream.concat(
                                 Arrays.stream(Check.values()).map(Check::id),
-                                Stream.of(PreflightReport.CHECK_ID, PendingRestart.CHECK_ID, Guard.CHECK_ID))
+                                Stream.of(
+                                        PreflightReport.CHECK_ID,
+                                        PendingRestart.CHECK_ID,
+                                        "backup-age",
+                                        Guard.CHECK_ID))
                         .toList(),
                 agent.client().freshHealth().checks().stream()
                         .map(CheckView::id)
@@ -84,7 +91,7 @@ final class HealthReportingIT {
                 && !metrics.findAll("etcd_agent_quota_bytes").isEmpty();
     }
 
-    /** The local agent reports the cause. The peers stay healthy and report only that the member is unreachable. */
+    /** The local agent finds the cause, and the peers stay healthy and repeat it. */
     @Test
     void killedMember_isDiagnosedLocally(TestAgents agents) throws Exception {
         TestAgent victim = agents.followers().get(0);
@@ -104,7 +111,22 @@ final class HealthReportingIT {
                 () -> peer.client().diagnosis(),
                 diagnosis -> diagnosis.healthy()
                         && diagnosis.findings().stream().allMatch(finding -> finding.is(DiagnosisId.PEER_UNREACHABLE)));
+        HealthReport remote = Await.until(
+                "the peer names the cause",
+                TIMEOUT,
+                () -> peer.client().freshHealth(),
+                health -> !health.findings().isEmpty());
+        assertTrue(
+                remote.cluster()
+                        .reasons()
+                        .get(0)
+                        .startsWith(victim.name() + " is down because etcd was killed (reported by"),
+                remote::toString);
+        assertEquals(
+                List.of(victim.name()),
+                Objects.requireNonNull(remote.next().get(0).target()).names());
         victim.runToSuccess(OperationKind.START);
+        assertEquals(List.of(), peer.client().freshHealth().findings());
     }
 
     @Test

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
@@ -10,10 +11,13 @@ import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.HealthChecks;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.GateCheck;
@@ -26,6 +30,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.MemberFinding;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
@@ -41,6 +46,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -80,6 +86,7 @@ public final class HealthApi implements AgentApi.Health {
     private final Guard guard;
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<DiagnosisReport> diagnostics;
+    private final BiFunction<Finding, ClusterView, List<NextStep>> findingSteps;
     private final Supplier<List<Notice>> nodeWarnings;
     private final Supplier<List<Notice>> invalidValues;
     private final Time time;
@@ -106,6 +113,7 @@ public final class HealthApi implements AgentApi.Health {
             Guard guard,
             Supplier<Optional<LocalNode>> node,
             Supplier<DiagnosisReport> diagnostics,
+            BiFunction<Finding, ClusterView, List<NextStep>> findingSteps,
             Supplier<List<Notice>> nodeWarnings,
             Supplier<List<Notice>> invalidValues,
             Time time) {
@@ -123,6 +131,7 @@ public final class HealthApi implements AgentApi.Health {
         this.guard = guard;
         this.node = node;
         this.diagnostics = diagnostics;
+        this.findingSteps = findingSteps;
         this.nodeWarnings = nodeWarnings;
         this.invalidValues = invalidValues;
         this.time = time;
@@ -157,6 +166,7 @@ public final class HealthApi implements AgentApi.Health {
                 report.cluster(),
                 report.members(),
                 report.node(),
+                findings(monitor.latest().cluster()),
                 operations.current().orElse(null),
                 disruption,
                 rollout,
@@ -164,6 +174,19 @@ public final class HealthApi implements AgentApi.Health {
                 // The otherCluster check is added only here, because the verdicts already account for it.
                 Stream.concat(checks.stream(), otherCluster.stream()).toList(),
                 nextSteps(report, problems, rollout));
+    }
+
+    private List<MemberFinding> findings(ClusterView view) {
+        return view.findings().stream()
+                .map(finding -> new MemberFinding(
+                        finding.id().wireName(),
+                        finding.suspects(view).stream().map(MemberId::hex).toList(),
+                        finding.describeWithSource(view),
+                        finding.is(Symptom.Category.WARNING),
+                        finding.isReported() ? finding.member().hex() : null,
+                        finding.source().age().orElse(Duration.ZERO).toMillis(),
+                        findingSteps.apply(finding, view)))
+                .toList();
     }
 
     /** The node's verdict already says why its member is unknown. */

@@ -5,7 +5,6 @@ import io.etcdagent.daemon.api.http.Response.Subscriber;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.OperationEvent;
 import java.util.List;
 
@@ -24,11 +23,7 @@ final class LogAccess {
             return report;
         }
         return report.withLogLines(
-                report.findings().stream().map(LogAccess::withhold).toList(),
-                report.ruledOut().stream()
-                        .map(cause -> new RuledOutView(cause.id(), WITHHELD, cause.reason()))
-                        .toList(),
-                List.of(WITHHELD));
+                report.findings().stream().map(LogAccess::withhold).toList(), List.of(WITHHELD));
     }
 
     static Subscriber<? super OperationEvent> filter(Subscriber<? super OperationEvent> subscriber, Caller caller) {

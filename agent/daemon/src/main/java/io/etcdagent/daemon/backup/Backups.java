@@ -109,6 +109,9 @@ public final class Backups implements AutoCloseable {
             BackupClaim.class, (claim, name) -> require("memberId", FieldRules.isHexId(claim.memberId())));
 
     private static final Logger log = LoggerFactory.getLogger(Backups.class);
+
+    private static final String BACKUP_RATIONALE =
+            "If a quorum of disks is lost, all writes since the latest backup are lost.";
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
     private static final Duration SCAN_INTERVAL = Duration.ofMinutes(1);
@@ -782,6 +785,18 @@ public final class Backups implements AutoCloseable {
 
     /** Returns the health check for the age of the latest backup. Never blocks. */
     public Optional<CheckView> check() {
+        if (config.interval().isEmpty() && cachedBackup.latest().isEmpty() && backups.isEmpty()) {
+            // Not a warning, because another tool may take the backups.
+            return Optional.of(new CheckView(
+                    "backup-age",
+                    CheckState.UNKNOWN,
+                    "This agent knows of no backup. To schedule backups, set ETCD_AGENT_BACKUP_INTERVAL.",
+                    null,
+                    null,
+                    "seconds",
+                    BACKUP_RATIONALE,
+                    null));
+        }
         return status().map(status -> {
             double maxAgeSeconds = 2.0 * status.interval().toSeconds();
             boolean overdue = status.age().toSeconds() > maxAgeSeconds;
@@ -805,7 +820,7 @@ public final class Backups implements AutoCloseable {
                     (double) status.age().toSeconds(),
                     maxAgeSeconds,
                     "seconds",
-                    "If a quorum of disks is lost, all writes since the latest backup are lost.",
+                    BACKUP_RATIONALE,
                     degraded
                             ? "To find the cause: journalctl -u etcd-agent -g '[Bb]ackup'; to create a backup now:"
                                     + " etcd-agentctl backup now"

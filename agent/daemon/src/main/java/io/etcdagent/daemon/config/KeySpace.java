@@ -2,6 +2,7 @@ package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
+import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
@@ -30,6 +31,7 @@ public final class KeySpace {
                         entry -> HighWaterRecords.validate(keys.highWaterMarks(), entry, time.now())),
                 new Section(keys.hostChecks(), HostChecks.FORMAT::read),
                 new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
+                new Section(keys.findings(), FindingExchange.FORMAT::read),
                 new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),
                 new Section(keys.backupClaim(), Backups.CLAIM_FORMAT::read),
                 new Section(keys.rebuild(), RebuildRecord.FORMAT::read));

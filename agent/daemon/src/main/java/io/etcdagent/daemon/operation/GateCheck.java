@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.GateInput;
-import io.etcdagent.daemon.decision.gates.PeerTlsGate;
+import io.etcdagent.daemon.decision.gates.PeerConnectivityGate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
@@ -54,11 +54,9 @@ public final class GateCheck {
     List<GateView> checkStop(GateStage stage) {
         GateInput input = collect(stage);
         List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));
-        if (stage.request().kind() == OperationKind.RESTART) {
-            gates.add(PeerTlsGate.check(input.cluster(), localEtcd.unit().name()));
-            if (!stage.recordWritten()) {
-                gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides()));
-            }
+        gates.add(PeerConnectivityGate.check(input.cluster(), stage.overrides()));
+        if (stage.request().kind() == OperationKind.RESTART && !stage.recordWritten()) {
+            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides()));
         }
         return gates;
     }

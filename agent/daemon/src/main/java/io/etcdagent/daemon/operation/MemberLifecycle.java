@@ -3,6 +3,8 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.PeerConnectivityGate;
 import io.etcdagent.daemon.decision.gates.StartGates;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -216,6 +218,10 @@ public final class MemberLifecycle {
                     .withNext(new NextStep("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer")
                             .optional());
             return OperationResult.unfinished(notice).withGates(failedGates);
+        }
+        if (failedGates.isEmpty()) {
+            failedGates = Gate.failed(List.of(PeerConnectivityGate.afterStart(
+                    localEtcd.latestView(), GateId.findAll(run.checkpoint().overrides()))));
         }
         OperationResult result;
         if (!failedGates.isEmpty()) {

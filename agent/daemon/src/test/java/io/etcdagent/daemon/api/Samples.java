@@ -11,7 +11,6 @@ import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -80,7 +79,6 @@ public final class Samples {
                             NextStep.manual("Check the disk.")),
                     "Do not restart the member.",
                     RecoveryAdvice.RECOMMENDED)),
-            List.of(new RuledOutView("rolled-back", LOG_LINE, "There is no data.")),
             List.of(LOG_LINE),
             List.of(),
             TIME,

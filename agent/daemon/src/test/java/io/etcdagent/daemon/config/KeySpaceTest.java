@@ -84,6 +84,9 @@ class KeySpaceTest {
                     """),
             new Sample("backup/claim", false, "\"memberId\":\"a1\",\"since\":\"now\""),
             new Sample("disk-space/a1", true, "\"freeBytes\":1"),
+            new Sample("findings/a1", false, """
+                    "symptom":"added-later","peers":["b2"],"value":700,"detail":"","action":"none","since":1
+                    """),
             new Sample("rebuild", true, "\"clusterId\":\"c1\",\"revision\":1,\"index\":1"));
 
     @Test

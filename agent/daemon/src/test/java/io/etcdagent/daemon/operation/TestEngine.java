@@ -23,7 +23,6 @@ import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
-import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -165,7 +164,7 @@ public final class TestEngine {
                         FakeStagingEtcd.UNAVAILABLE,
                         restoredData,
                         new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),
-                        new PeerCheck(Optional.empty(), new Network(), time),
+                        new PeerCheck(Optional::empty, new Network(), time),
                         cluster -> localEtcd.runPreflight(),
                         otherClusters,
                         rollbacks,

@@ -1196,7 +1196,8 @@ class AdviceSimulationTest {
             cluster.fixture.settle();
             assertEquals(
                     Verdict.HEALTHY,
-                    cluster.shell.health(cluster.host1).orElseThrow().verdict());
+                    cluster.shell.health(cluster.host1).orElseThrow().verdict(),
+                    () -> Shell.summarize(cluster.shell.health(cluster.host1).orElseThrow()));
             assertFalse(cluster.run(host, "diagnose", Outcome.SUCCEEDED).stream()
                     .anyMatch(step -> step.condition() == null && "etcd-agentctl start".equals(step.command())));
         });

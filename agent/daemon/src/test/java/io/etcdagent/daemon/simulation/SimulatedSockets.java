@@ -2,6 +2,8 @@ package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.EtcdHttp;
+import io.etcdagent.daemon.etcd.client.EtcdHttp.ProbeException;
+import io.etcdagent.daemon.etcd.client.EtcdHttp.Stage;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.PeerListener;
@@ -46,28 +48,33 @@ final class SimulatedSockets extends Network {
             public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {
                 EtcdNode node = connect(endpoint, timeout);
                 String page = METRICS + "etcd_network_snapshot_send_inflights_total " + node.snapshotsInFlight()
-                        + "\netcd_server_quota_backend_bytes " + node.settings().quotaBytes()
-                        + "\nprocess_start_time_seconds " + node.startCount();
+                        + "\netcd_server_quota_backend_bytes " + node.settings().quotaBytes();
                 return page.lines().filter(sample.asMatchPredicate()).toList();
             }
 
             @Override
-            public void probe(URI endpoint, String path, Duration timeout) throws IOException {
+            public Duration probe(URI endpoint, String path, Duration timeout) throws ProbeException {
                 connect(endpoint, timeout);
+                return Duration.ZERO;
             }
         };
     }
 
-    private EtcdNode connect(URI url, Duration timeout) throws IOException {
+    private EtcdNode connect(URI url, Duration timeout) throws ProbeException {
         scheduler.currentTask();
         if (!etcd.isConnected(host, url.getHost())) {
             scheduler.sleep(timeout, "connect to", url);
-            throw new IOException("timed out after " + timeout.toMillis() + " ms");
+            throw new ProbeException(Stage.CONNECT, "timed out after " + timeout.toMillis() + " ms", null);
         }
         return etcd.network()
                 .findClientListener(url)
                 .or(() -> etcd.network().findPeerListener(url))
-                .orElseThrow(() -> new IOException("Connection refused"));
+                .orElseThrow(() -> new ProbeException(Stage.REFUSED, "Connection refused", null));
+    }
+
+    @Override
+    public boolean isSameForAllHosts(URI url) {
+        return true;
     }
 
     @Override

@@ -20,11 +20,12 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.cluster.Connectivity;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -36,6 +37,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.stream.IntStream;
 
 /**
  * Builds observations of a cluster of members m1, m2, ... from the perspective of m1. Initially all gates pass, and
@@ -109,7 +111,7 @@ public final class ClusterFixture {
     private final Map<MemberId, MemberState> members = new LinkedHashMap<>();
     private final Map<MemberId, String> rolledBack = new LinkedHashMap<>();
     private final Map<MemberId, Claim> rollbackClaims = new LinkedHashMap<>();
-    private final Map<MemberId, Connectivity.Flapping> flapping = new LinkedHashMap<>();
+    private final List<Finding> findings = new ArrayList<>();
     private final Map<MemberId, Duration> absent = new LinkedHashMap<>();
     private final List<Alarm> alarms = new ArrayList<>();
     private Optional<String> alarmsFailure = Optional.empty();
@@ -326,7 +328,20 @@ public final class ClusterFixture {
 
     /** Marks the member as flapping without changing its status. */
     public ClusterFixture flapping(int number) {
-        flapping.put(id(number), new Connectivity.Flapping(4, true));
+        return finding(Finding.of(Symptom.FLAPPING, id(number), 4));
+    }
+
+    /** Makes new connections from m1 to the peer ports of these members fail. */
+    public ClusterFixture peerFails(Symptom symptom, int... numbers) {
+        return finding(Finding.of(
+                symptom,
+                id(1),
+                IntStream.of(numbers).mapToObj(ClusterFixture::id).toList(),
+                2380));
+    }
+
+    public ClusterFixture finding(Finding finding) {
+        findings.add(finding);
         return this;
     }
 
@@ -447,7 +462,8 @@ public final class ClusterFixture {
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites, List.of()))
                 .otherClusters(otherClusters)
-                .connectivity(new Connectivity(flapping, absent))
+                .findings(findings)
+                .absences(absent)
                 .build();
     }
 }

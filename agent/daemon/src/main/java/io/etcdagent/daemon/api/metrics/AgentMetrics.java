@@ -35,6 +35,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.DateTimeException;
 import java.time.Instant;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -117,6 +118,14 @@ public final class AgentMetrics {
                 boolean current = member.verdict() == verdict;
                 page.put("etcd_agent_member_verdict", current, member.name(), member.id(), verdict.wireName());
             }
+        }
+        for (MemberHealth member : report.members()) {
+            report.findings().stream()
+                    .filter(finding -> finding.memberIds().contains(member.id()))
+                    .map(finding -> List.of(finding.id(), finding.warning() ? "warning" : "degraded"))
+                    .distinct()
+                    .forEach(labels -> page.put(
+                            "etcd_agent_member_finding", 1, member.name(), member.id(), labels.get(0), labels.get(1)));
         }
         for (CheckView check : report.checks()) {
             for (CheckState state : CheckState.values()) {

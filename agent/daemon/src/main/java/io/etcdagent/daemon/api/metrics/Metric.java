@@ -35,6 +35,9 @@ public record Metric(String type, String name, List<String> labels, String help)
                 etcd version of each responding member. Always 1.
             gauge etcd_agent_member_verdict{member, member_id, verdict}
                 1 for the member's verdict as seen from this node, otherwise 0.
+            gauge etcd_agent_member_finding{member, member_id, finding, impact}
+                1 for each cause that this agent has measured or another has published, such as slow-disk. The impact
+                is degraded or warning.
             gauge etcd_agent_member_is_leader{member, member_id}
                 1 if the member reports itself as leader. Absent for unreachable members.
             gauge etcd_agent_member_raft_lag_entries{member, member_id}

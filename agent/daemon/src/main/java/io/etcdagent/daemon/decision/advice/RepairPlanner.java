@@ -16,8 +16,10 @@ import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
@@ -52,6 +54,12 @@ public final class RepairPlanner {
             new Row(planner -> planner.state.cluster().isSplit(), RepairPlanner::chooseCluster),
             new Row(RepairPlanner::runsRestoredCluster, RepairPlanner::acceptRestore),
             new Row(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
+            new Row(
+                    RepairPlanner::hasLocalFault,
+                    planner -> planner.fix(planner.state.cluster().localFault().orElseThrow())),
+            new Row(
+                    RepairPlanner::hasSlowLeader,
+                    planner -> planner.fix(planner.target.slowLeader().orElseThrow())),
             new Row(RepairPlanner::needsExamination, RepairPlanner::examine),
             new Row(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
             new Row(RepairPlanner::canStart, RepairPlanner::start),
@@ -77,6 +85,9 @@ public final class RepairPlanner {
             new Row(RepairPlanner::isUnderMaintenance, RepairPlanner::endMaintenance),
             new Row(planner -> !planner.unhealthyOthers().isEmpty(), RepairPlanner::repairOthers),
             new Row(planner -> planner.state.peerUrlChange().isPresent(), RepairPlanner::updatePeerUrl),
+            new Row(
+                    planner -> planner.firstProblem().isPresent(),
+                    planner -> planner.fix(planner.firstProblem().orElseThrow())),
             new Row(planner -> planner.hasRemedy(Urgency.MINOR), RepairPlanner::fixHost),
             new Row(planner -> !planner.isServing(), RepairPlanner::readLog));
 
@@ -123,6 +134,40 @@ public final class RepairPlanner {
         return new Plan(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());
     }
 
+    /** A new member would have the same host and the same network. A start, however, does no harm. */
+    private boolean hasLocalFault() {
+        return state.cluster().localFault().isPresent()
+                && state.cluster().successor().isEmpty()
+                && (state.process() == ProcessState.RUNNING || (!isServing() && needsReplacement()));
+    }
+
+    /** While all members respond, that explains the reads that fail, and even what looks like a lost quorum. */
+    private boolean hasSlowLeader() {
+        return target.slowLeader().isPresent()
+                && target.observations().stream()
+                        .allMatch(member -> member.status().isPresent())
+                && !target.observations().stream().allMatch(MemberObservation::isHealthy);
+    }
+
+    private Optional<Finding> firstProblem() {
+        return target.findings().stream()
+                .filter(finding -> finding.symptom() != Symptom.DOWN && !finding.is(Symptom.Category.WARNING))
+                .findFirst();
+    }
+
+    private Plan fix(Finding finding) {
+        RepairAction action = FindingSteps.of(finding.action()).isPresent() ? finding.action() : RepairAction.DIAGNOSE;
+        return new Plan(
+                finding.symptom() == Symptom.DOWN ? action : RepairAction.FIX_MANUALLY,
+                FindingSteps.of(finding, state.cluster(), commands, state.host().config()));
+    }
+
+    private Optional<Finding> findCause(Member member) {
+        return target.findings().stream()
+                .filter(finding -> finding.explainsOutageOf(member, target))
+                .findFirst();
+    }
+
     private boolean needsExamination() {
         return !state.examined() && !isServing();
     }
@@ -165,6 +210,11 @@ public final class RepairPlanner {
     }
 
     private Plan examine() {
+        Optional<Finding> diagnosed =
+                state.member().flatMap(this::findCause).filter(finding -> finding.action() != RepairAction.NONE);
+        if (diagnosed.isPresent()) {
+            return fix(diagnosed.get());
+        }
         NextStep step = NextStep.diagnose();
         return Plan.of(
                 RepairAction.DIAGNOSE,
@@ -642,6 +692,8 @@ public final class RepairPlanner {
         String stop = state.intent() == Intent.NONE
                         && unhealthyOthers().isEmpty()
                         && target.alarms().isEmpty()
+                        && target.findings().stream().noneMatch(Finding::isOutboundFailure)
+                        && otherVoters().stream().noneMatch(target::isFlapping)
                 ? "etcd-agentctl stop"
                 : commands.stop();
         Plan plan = Plan.of(
@@ -693,7 +745,17 @@ public final class RepairPlanner {
 
     /** A removal is offered only after a long absence, or while NOSPACE blocks all writes. */
     private Plan repairOthers() {
-        Plan plan = diagnose("To find the cause", unhealthyOthers());
+        List<Member> unexplained = unhealthyOthers().stream()
+                .filter(member -> findCause(member).isEmpty())
+                .toList();
+        Plan plan = unhealthyOthers().stream()
+                .flatMap(member -> findCause(member).stream())
+                .findFirst()
+                .map(this::fix)
+                .map(fix -> unexplained.isEmpty()
+                        ? fix
+                        : fix.or(diagnose("To find the cause", unexplained).steps()))
+                .orElseGet(() -> diagnose("To find the cause", unhealthyOthers()));
         if (needsJoin() && state.member().isPresent() && !isServing()) {
             // A join replaces only its own host's member, and needs all others.
             NextStep step = state.process() == ProcessState.DOWN
@@ -724,7 +786,7 @@ public final class RepairPlanner {
     }
 
     private boolean isAbsent(Member member) {
-        return target.connectivity().absent().containsKey(member.id());
+        return target.absences().containsKey(member.id());
     }
 
     private NextStep remove(String purpose, Member member) {

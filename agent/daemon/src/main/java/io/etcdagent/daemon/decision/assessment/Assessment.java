@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
@@ -23,6 +24,7 @@ import java.util.Optional;
  * @param disruption the disruption record of {@code target}
  * @param refusingPeers the serving voters of {@code target} whose peer URLs refuse new connections; empty unless examined
  * @param cause the diagnosis, as a sentence
+ * @param failure the diagnosis, if it is one of the catalog or the preflight rather than a finding of {@code cluster}
  * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
  */
 public record Assessment(
@@ -40,6 +42,7 @@ public record Assessment(
         Optional<Disruption> disruption,
         List<Member> refusingPeers,
         String cause,
+        Optional<DiagnosisId> failure,
         Optional<String> logLine) {
 
     /**

@@ -68,6 +68,11 @@ final class Assessor {
                         ? evidence.notServing().message()
                         : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): "
                                 + matches.get(0).describe(evidence),
+                matches.stream()
+                        .findFirst()
+                        .map(Match::failure)
+                        .filter(failure -> failure.kind() != Failure.Kind.FINDING)
+                        .map(Failure::id),
                 matches.stream().findFirst().flatMap(Match::line));
     }
 

@@ -1,14 +1,12 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.TlsFailure;
-import io.etcdagent.daemon.observation.cluster.Connectivity;
-import io.etcdagent.daemon.observation.cluster.TlsAdvice;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.BiFunction;
 
 /** Conditions on the cluster as a whole. The health report shows the same findings and advice. */
 final class ClusterEvidence {
@@ -25,59 +23,32 @@ final class ClusterEvidence {
         return ConditionResult.metIfPresent(evidence.cluster().dataLoss().cluster());
     }
 
-    static ConditionResult memberFlapping(Evidence evidence) {
-        return describeMembers(evidence, Connectivity::describeFlapping);
-    }
-
-    /**
-     * Without pre-vote, a disconnected member increases its term and forces an election when it reconnects. Pre-vote is
-     * disabled by default before etcd 3.5.
-     */
-    static List<NextStep> flappingRemedy(Evidence evidence) {
-        List<String> hosts = evidence.members().stream()
-                .filter(evidence.cluster()::isFlapping)
-                .map(Member::hostName)
-                .toList();
-        NextStep check = new NextStep(
-                        "To check the network link and the load", "ip -s link; journalctl -k -n 50; uptime")
-                .on(hosts);
-        NextStep preVote = new NextStep(
-                "To prevent the elections, enable pre-vote (ETCD_PRE_VOTE=true). To apply it", "etcd-agentctl restart");
-        return evidence.cluster().connectivity().flapping().values().stream()
-                        .anyMatch(Connectivity.Flapping::causesElections)
-                ? List.of(check, preVote.on(hosts).optional())
-                : List.of(check);
-    }
-
     static ConditionResult memberAbsent(Evidence evidence) {
-        return describeMembers(evidence, Connectivity::describeAbsence);
-    }
-
-    private static ConditionResult describeMembers(
-            Evidence evidence, BiFunction<Connectivity, Member, Optional<String>> describer) {
         return ConditionResult.metIfPresent(evidence.members().stream()
-                .flatMap(member -> describer.apply(evidence.cluster().connectivity(), member).stream())
+                .flatMap(member -> evidence.cluster().describeAbsence(member).stream())
                 .reduce((first, second) -> first + " " + second));
     }
 
     static ConditionResult staleCa(Evidence evidence) {
-        return ConditionResult.metIfPresent(tlsAdvice(evidence)
-                .filter(advice -> advice.failure() == TlsFailure.STALE_CA)
-                .map(TlsAdvice::cause));
+        return ConditionResult.metIfPresent(connectionFailure(evidence)
+                .filter(finding -> finding.symptom() == Symptom.CA_NOT_RELOADED)
+                .map(finding -> finding.describeWithSource(evidence.cluster())));
     }
 
+    /** The steps are optional, because the agent's own settings are the more likely cause. */
     static List<NextStep> tlsRemedy(Evidence evidence) {
-        return tlsAdvice(evidence)
-                .map(advice -> NextStep.manual(advice.remedy(evidence.node().unitName())))
-                .stream()
+        return connectionFailure(evidence).stream()
+                .flatMap(
+                        finding -> FindingSteps.of(
+                                finding, evidence.cluster(), evidence.node().manualCommands(), evidence.localConfig())
+                                .stream())
+                .map(NextStep::optional)
                 .toList();
     }
 
-    private static Optional<TlsAdvice> tlsAdvice(Evidence evidence) {
-        return TlsAdvice.forClients(evidence.cluster()).or(() -> TlsAdvice.forPeers(evidence.cluster()));
-    }
-
-    static ConditionResult handshakeFails(Evidence evidence) {
-        return ConditionResult.metIfPresent(tlsAdvice(evidence).map(TlsAdvice::cause));
+    private static Optional<Finding> connectionFailure(Evidence evidence) {
+        return evidence.cluster().findings().stream()
+                .filter(finding -> finding.is(Symptom.Category.CONNECTION))
+                .findFirst();
     }
 }

@@ -13,11 +13,13 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.NextStep;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -59,7 +61,7 @@ final class Diagnosis {
             return switch (failure.kind()) {
                 case DATA, EXIT -> true;
                 case CAUSE -> failure.severity() == Severity.FATAL;
-                case UNIT_STATE, SYMPTOM, FALLBACK -> false;
+                case UNIT_STATE, SYMPTOM, FINDING, FALLBACK -> false;
             };
         }
     }
@@ -67,11 +69,11 @@ final class Diagnosis {
     private Diagnosis() {}
 
     static Assessment assess(Evidence evidence, boolean examined) {
-        return Assessor.assess(evidence, match(evidence, new ArrayList<>()), examined);
+        return Assessor.assess(evidence, match(evidence), examined);
     }
 
-    /** Returns the matching failures, cause first, and adds those that the evidence contradicts to {@code ruledOut}. */
-    private static List<Match> match(Evidence evidence, List<RuledOutView> ruledOut) {
+    /** Returns the matching failures, cause first. */
+    private static List<Match> match(Evidence evidence) {
         Map<DiagnosisId, String> loggedLines =
                 findFailureLogLines(evidence.log().relevantInvocation());
         Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line.text(), 0, 0));
@@ -89,12 +91,7 @@ final class Diagnosis {
                 matches.add(new Match(failure, quotesExit ? exitLine : currentLine, proof, true));
             } else if (line.isPresent()) {
                 List<ConditionResult> preconditions = evaluate(failure.preconditions(), evidence);
-                Optional<String> contradiction = isConfirmed(failure, preconditions)
-                        ? Optional.empty()
-                        : findContradiction(failure, preconditions, evidence);
-                if (contradiction.isPresent()) {
-                    ruledOut.add(new RuledOutView(failure.id().wireName(), line.get(), contradiction.get()));
-                } else {
+                if (isConfirmed(failure, preconditions) || !isContradicted(failure, preconditions, evidence)) {
                     matches.add(new Match(failure, line, preconditions, false));
                 }
             }
@@ -103,20 +100,40 @@ final class Diagnosis {
                 .filter(match -> !isRedundant(match, matches, evidence))
                 .sorted(Comparator.comparing(match -> match.failure().severity()))
                 .toList();
-        return withPreflight(relevantMatches, evidence);
+        return withFindings(withPreflight(relevantMatches, evidence), evidence);
     }
 
-    private static Optional<String> findContradiction(
-            Failure failure, List<ConditionResult> preconditions, Evidence evidence) {
+    private static boolean isContradicted(Failure failure, List<ConditionResult> preconditions, Evidence evidence) {
         boolean needsErrorExit = failure.severity() == Severity.FATAL
                 && !(failure.id() == DiagnosisId.REMOVED && ExitEvidence.mayBeRemoved(evidence));
-        return evidence.change()
-                .map(FileChange::describe)
-                .or(() -> preconditions.stream()
-                        .filter(ConditionResult::isUnmet)
-                        .map(ConditionResult::message)
-                        .findFirst())
-                .or(() -> needsErrorExit ? ExitEvidence.contradiction(evidence) : Optional.empty());
+        return evidence.change().isPresent()
+                || preconditions.stream().anyMatch(ConditionResult::isUnmet)
+                || (needsErrorExit && ExitEvidence.contradiction(evidence).isPresent());
+    }
+
+    /** Adds what was measured. A fault of the host or the network explains why a running member does not keep up. */
+    private static List<Match> withFindings(List<Match> failures, Evidence evidence) {
+        ClusterView cluster = evidence.cluster();
+        boolean running = evidence.observation()
+                .unit()
+                .filter(unit -> unit.mainPid() != 0 && !unit.isInRestartLoop())
+                .isPresent();
+        Optional<Finding> fault = cluster.localFault().filter(finding -> running);
+        List<Match> matches = new ArrayList<>(failures);
+        matches.removeIf(match -> fault.isPresent() && match.failure().kind() == Kind.SYMPTOM);
+        for (Finding finding : cluster.findings()) {
+            if (finding.symptom() != Symptom.DOWN && !finding.is(Symptom.Category.WARNING)) {
+                int position = fault.equals(Optional.of(finding))
+                        ? (int) matches.stream()
+                                .takeWhile(match -> match.failure().severity() == Severity.FATAL
+                                        || match.failure().id() == DiagnosisId.CERTIFICATE_EXPIRED)
+                                .count()
+                        : matches.size();
+                matches.add(
+                        position, new Match(FailureCatalog.of(finding, cluster), Optional.empty(), List.of(), true));
+            }
+        }
+        return matches;
     }
 
     /** Adds the findings about etcd's next start, unless a failure already explains them. */
@@ -166,8 +183,7 @@ final class Diagnosis {
     }
 
     static DiagnosisReport of(Evidence evidence) {
-        List<RuledOutView> ruledOut = new ArrayList<>();
-        List<Match> matches = match(evidence, ruledOut);
+        List<Match> matches = match(evidence);
         Assessment assessment = Assessor.assess(evidence, matches, true);
         Plan plan = RepairPlanner.plan(assessment);
         List<FindingView> findings = new ArrayList<>();
@@ -182,7 +198,6 @@ final class Diagnosis {
                 evidence.notServing().isUnmet(),
                 summary,
                 List.copyOf(findings),
-                List.copyOf(ruledOut),
                 evidence.log().tail(),
                 List.copyOf(evidence.skippedChecks()),
                 evidence.observation().observedAt().toString(),
@@ -215,7 +230,7 @@ final class Diagnosis {
                         .anyMatch(match -> !beforeDataOpened || match.line().isPresent() || !match.forbidsStart());
             }
             case SYMPTOM -> matches.indexOf(candidate) > 0;
-            case CAUSE, DATA, EXIT -> false;
+            case CAUSE, DATA, FINDING, EXIT -> false;
         };
     }
 

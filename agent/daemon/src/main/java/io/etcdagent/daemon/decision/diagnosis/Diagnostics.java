@@ -112,9 +112,6 @@ public final class Diagnostics {
         UnitState unitState = observation.unit().orElse(null);
         boolean etcdDown = unitState != null && unitState.mainPid() == 0;
         EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
-        if (!etcdDown && member.isPresent()) {
-            log = dropStaleCertificateErrors(log, member.get());
-        }
         InvocationLog invocation = log.relevantInvocation();
         Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
                 ? findChangeAfterExit(invocation, observation.unit().flatMap(UnitState::since), member, skippedChecks)
@@ -176,27 +173,6 @@ public final class Diagnostics {
     private static Optional<FileChange> findChangeAfter(Optional<Instant> cutoff, List<Path> files) {
         return cutoff.flatMap(
                 time -> FileChange.latest(files).filter(change -> change.time().isAfter(time)));
-    }
-
-    /**
-     * Drops the lines that were logged before the TLS files last changed. These are the only files that a running etcd
-     * reloads, and errors that still apply will be logged again.
-     */
-    private static EtcdLog dropStaleCertificateErrors(EtcdLog log, LocalMember member) {
-        FileChange change = FileChange.latest(tlsFiles(member)).orElse(null);
-        if (change == null || log.relevantInvocation().stage() == InvocationLog.Stage.LOADING_DATA) {
-            return log;
-        }
-        List<LogLine> lines = log.current().stream()
-                .filter(line -> !isLoggedBefore(line, change.time()))
-                .toList();
-        return new EtcdLog(lines, log.previous());
-    }
-
-    private static boolean isLoggedBefore(LogLine line, Instant cutoff) {
-        return InvocationLog.parseTimestamp(line)
-                .map(time -> time.isBefore(cutoff))
-                .orElse(false);
     }
 
     private static List<Path> tlsFiles(LocalMember member) {

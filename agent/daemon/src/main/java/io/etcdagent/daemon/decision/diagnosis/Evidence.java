@@ -218,17 +218,6 @@ record Evidence(
                 "All other members are healthy.");
     }
 
-    /**
-     * The precondition for log lines about rejected connections. Such lines may be old, and they cannot explain a
-     * member that is down.
-     */
-    ConditionResult anyRunningMemberNotServing() {
-        ConditionResult result = anyMember(
-                member -> isDead(member) ? Optional.empty() : cluster().unhealthyReason(member),
-                "All running members are healthy.");
-        return localMember().isEmpty() && !result.isMet() ? notServing() : result;
-    }
-
     /** The precondition for ID mismatches, which cannot apply to a member that responded with the expected IDs. */
     ConditionResult anyMemberUnidentified() {
         ConditionResult result = anyMember(

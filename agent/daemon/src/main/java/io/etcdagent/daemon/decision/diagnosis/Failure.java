@@ -69,6 +69,8 @@ record Failure(
         UNIT_STATE,
         /** Has many possible causes, and is reported only if no earlier entry of the catalog matches. */
         SYMPTOM,
+        /** A measurement of the running members, for which the planner has the steps. */
+        FINDING,
         /** Explains etcd's exit line without a log pattern. */
         EXIT,
         /** Like {@link #EXIT}, but reported only if no other failure explains the exit. */

@@ -22,8 +22,10 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.TlsAdvice;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Scope;
@@ -465,11 +467,6 @@ final class FailureCatalog {
                     .build(
                             "Do not wipe a member that is down: it may have the last copy of those writes.",
                             OPERATOR_DECISION),
-            failure(DiagnosisId.CA_NOT_RELOADED, BLOCKING)
-                    .provenBy(ClusterEvidence::staleCa)
-                    .describe("The running etcd trusts a different CA than the one on disk.")
-                    .nextStep(ClusterEvidence::tlsRemedy)
-                    .build("Do not restart only one member: the others would reject it.", NOT_RECOMMENDED),
             failure(DiagnosisId.CLUSTER_ID_MISMATCH, BLOCKING)
                     .logPatterns("request cluster ID mismatch")
                     .logPatterns("request sent was ignored .*cluster ID mismatch")
@@ -502,8 +499,6 @@ final class FailureCatalog {
 
             // TLS
             failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
-                    .logPatterns("certificate has expired or is not yet valid", "tls: expired certificate")
-                    .preconditions(Evidence::anyRunningMemberNotServing)
                     .provenBy(Evidence::certificateInvalid)
                     .describe("A certificate has expired or is not yet valid.")
                     .nextStep("On each host, find the certificate files", "{settings}")
@@ -514,41 +509,6 @@ final class FailureCatalog {
                                     "If the CA has expired, replace all files, then run on all hosts at once",
                                     "systemctl restart {quoted-unit}")
                             .optional())
-                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
-            failure(DiagnosisId.CERTIFICATE_AUTHORITY, BLOCKING)
-                    .logPatterns("certificate signed by unknown authority", "tls: unknown certificate authority")
-                    .preconditions(Evidence::anyRunningMemberNotServing)
-                    .unless(ClusterEvidence::staleCa)
-                    .describe("A certificate was issued by a CA that the other side does not trust.")
-                    .explain("etcd reads its trusted CA file only at startup.")
-                    .nextStep("On each host, find the certificate files", "{settings}")
-                    .nextStep("Verify them", "openssl verify -CAfile TRUSTED-CA CERT")
-                    .manualStep("If the CA was replaced, restore the previous files on all hosts. "
-                            + TlsAdvice.CA_ROTATION_STEPS)
-                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
-            failure(DiagnosisId.CERTIFICATE_NAMES, BLOCKING)
-                    .logPatterns("x509: certificate is valid for .*, not ")
-                    .logPatterns("x509: certificate is not valid for any names")
-                    .logPatterns("x509: cannot validate certificate for .* because it doesn't contain any IP SANs")
-                    .logPatterns("tls: .* does not match any of DNSNames")
-                    .preconditions(Evidence::anyRunningMemberNotServing)
-                    .describe("A certificate is not valid for the host name or address of its member.")
-                    .nextStep("List the subject alternative names", "openssl x509 -in FILE -noout -ext subjectAltName")
-                    .manualStep("Reissue the certificate with every name and address of the member.")
-                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
-            failure(DiagnosisId.TLS_REJECTED, DEGRADED)
-                    .logPatterns("rejected connection.*(?:tls|x509|remote error)")
-                    .logPatterns("remote error: tls: ")
-                    .logPatterns("tls: first record does not look like a TLS handshake")
-                    .preconditions(Evidence::anyRunningMemberNotServing)
-                    .unless(ClusterEvidence::staleCa)
-                    .provenBy(ClusterEvidence::handshakeFails)
-                    .describe("TLS connections from peers or clients are failing.")
-                    .nextStep(ClusterEvidence::tlsRemedy)
-                    .explain("The side that rejects the certificate logs the reason.")
-                    .nextStep(
-                            "Read the logs of the other members, and check all certificate dates",
-                            "openssl x509 -in FILE -noout -dates")
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
             // Cluster state and performance
@@ -608,12 +568,6 @@ final class FailureCatalog {
                     .provenBy(ClusterEvidence::memberAbsent)
                     .describe("Another member has been down for a long time, which blocks restarts.")
                     .build("Do not remove the member if it can still be started.", NOT_RECOMMENDED),
-            failure(DiagnosisId.MEMBER_FLAPPING, DEGRADED)
-                    .provenBy(ClusterEvidence::memberFlapping)
-                    .describe(
-                            "A member repeatedly loses contact with the cluster even though its process keeps running.")
-                    .nextStep(ClusterEvidence::flappingRemedy)
-                    .build("Do not stop another member until the connection is stable.", NOT_RECOMMENDED),
             failure(DiagnosisId.CLOCK_DRIFT, HINT)
                     .logPatterns("prober found high clock drift", "the clock difference against peer .* is too high")
                     .describe("The clocks of this host and a peer differ by more than 1 s.")
@@ -627,17 +581,6 @@ final class FailureCatalog {
                     .unless(Evidence::noServingVoter, ClusterEvidence::memberAbsent)
                     .describe("etcd cannot reach another member.")
                     .build("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
-            failure(DiagnosisId.SLOW_DISK, HINT)
-                    .logPatterns("failed to send out heartbeat on time")
-                    .logPatterns("slow fdatasync")
-                    .logPatterns("sync duration of .*, expected less than")
-                    .logPatterns("apply request took too long")
-                    .logPatterns("took too long \\(.*\\) to execute")
-                    .unless(Evidence::noServingVoter, ClusterEvidence::memberFlapping)
-                    .describe("The disk or CPU of this host is too slow for etcd.")
-                    .nextStep("Check the disk load", "iostat -x 1 5")
-                    .manualStep("Move other workloads off this disk, or move etcd to a faster disk.")
-                    .build("Do not restart members: leader elections would add more load.", NOT_RECOMMENDED),
 
             // Exits without a more specific diagnosis
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
@@ -703,6 +646,17 @@ final class FailureCatalog {
                                 ? "Do not start or restart etcd, or reboot this host, until this is fixed."
                                 : "Do not replace the member because of this.",
                         unusableData ? OPERATOR_DECISION : NOT_RECOMMENDED);
+    }
+
+    /** Returns the entry for something that an agent has measured. */
+    static Failure of(Finding finding, ClusterView cluster) {
+        Failure.Builder entry = failure(finding.id(), DEGRADED)
+                .kind(Failure.Kind.FINDING)
+                .describe(finding.describeWithSource(cluster));
+        if (finding.is(Symptom.Category.CONNECTION)) {
+            entry.explain("Established connections may still work, but a restart would close them.");
+        }
+        return entry.build("Do not replace a member: its data is not the cause.", NOT_RECOMMENDED);
     }
 
     private static List<NextStep> deleteImplausibleClaim(Evidence evidence) {

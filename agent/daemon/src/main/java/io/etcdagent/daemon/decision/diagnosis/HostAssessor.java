@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** Collects what the agent knows about its cluster, and has {@link Diagnostics} assess this host against it. */
@@ -64,16 +65,22 @@ public final class HostAssessor {
     }
 
     public DiagnosisReport diagnose(Intent intent) {
-        AtomicReference<DiagnosisReport> report = new AtomicReference<>();
-        diagnosisMutex.run(() -> {
-            HealthObservation observation = cluster.health().refreshOrUnknown();
-            report.set(diagnostics.diagnose(observation, readContext(observation, intent)));
-        });
-        return Objects.requireNonNull(report.get());
+        return exclusively(observation -> diagnostics.diagnose(observation, readContext(observation, intent)));
     }
 
     public Assessment assess(HealthObservation observation, Intent intent) {
         return diagnostics.assess(observation, readContext(observation, intent));
+    }
+
+    /** Like {@link #assess}, but on a fresh health check, and never at the same time as a diagnosis. */
+    public Assessment examine(Intent intent) {
+        return exclusively(observation -> assess(observation, intent));
+    }
+
+    private <T> T exclusively(Function<HealthObservation, T> task) {
+        AtomicReference<T> result = new AtomicReference<>();
+        diagnosisMutex.run(() -> result.set(task.apply(cluster.health().refreshOrUnknown())));
+        return Objects.requireNonNull(result.get());
     }
 
     private Context readContext(HealthObservation observation, Intent intent) {
@@ -89,7 +96,9 @@ public final class HostAssessor {
                 preflight.check(target),
                 view.members().equals(target.members()) ? cachedDisruption() : readDisruption(target),
                 target.servingVoters().stream()
-                        .filter(otherClusters::refusesPeers)
+                        .filter(voter -> view.successor().isPresent()
+                                ? otherClusters.refusesPeers(voter)
+                                : view.refusesPeers(voter))
                         .toList(),
                 target.quorum() == Quorum.SERVING ? Optional.empty() : rebuildSource.get());
     }

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport.PeerSettings;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -47,7 +48,9 @@ public final class PeerUrlGates {
                 .peerSettings()
                 .ifPresent(
                         settings -> gates.add(peerListener(settings).toView(GateId.PEER_LISTENER, false, overrides)));
-        gates.add(PeerTlsGate.check(cluster, context.manualCommands().unit()));
+        // A peer that has moved too refuses connections until its own update.
+        gates.add(PeerConnectivityGate.beforeStop(cluster, finding -> finding.symptom() != Symptom.REFUSED)
+                .toView(GateId.PEER_CONNECTIVITY, false, overrides));
         gates.add(PreflightGate.checkRestart(
                 preflight.excluding(Set.of(PreflightFinding.Kind.PEER_URL_MISMATCH)), overrides));
         return Gate.pruneCauses(gates);

@@ -23,7 +23,6 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.TlsAdvice;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
@@ -54,7 +53,6 @@ public final class StopGates {
             soft(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(StopGates::noLearnerJoining)),
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(StopGates::oneLeader)),
             soft(GateId.CAUGHT_UP, context -> context.evaluateOthers(StopGates::caughtUp)),
-            soft(GateId.STABLE_QUORUM, context -> context.evaluateOthers(StopGates::stableQuorum)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> lockAvailable(context.lock())),
             hard(GateId.SAME_MEMBER, context -> context.evaluateOthers(others -> sameMember(others, context))));
@@ -166,7 +164,10 @@ public final class StopGates {
 
     private static Optional<GateResult> checkClientTls(ClusterView cluster) {
         return cluster.isMajorityFailingTls()
-                ? TlsAdvice.forClients(cluster).map(advice -> fail(advice.cause()))
+                ? cluster.findings().stream()
+                        .filter(finding -> finding.source().clientPort())
+                        .findFirst()
+                        .map(finding -> fail(finding.describeWithSource(cluster)))
                 : Optional.empty();
     }
 
@@ -340,21 +341,6 @@ public final class StopGates {
         }
         GateResult result = fail(joinSentences(problems), AWAIT_CATCH_UP);
         return problems.size() == unreachableCount ? result.withCause(GateId.OTHERS_HEALTHY) : result;
-    }
-
-    /** Passes unless the quorum would depend on a flapping voter, which may be healthy at the moment. */
-    private static GateResult stableQuorum(OtherMembers others) {
-        ClusterView cluster = others.cluster();
-        List<Member> flapping =
-                others.voters().stream().filter(cluster::isFlapping).toList();
-        if (flapping.isEmpty()) {
-            return pass("No other voter is flapping.");
-        }
-        if (others.voters().size() - flapping.size() >= others.memberList().quorum()) {
-            return pass("The quorum does not depend on the flapping voters: " + labels(flapping) + ".");
-        }
-        Member member = flapping.get(0);
-        return fail(cluster.connectivity().describeFlapping(member).orElseThrow() + " The quorum would depend on it.");
     }
 
     /** Passes if no other member is down for maintenance. */

@@ -58,8 +58,13 @@ public final class ClientTls {
         return reloader().generation();
     }
 
+    /** Returns {@code STALE_CA} if the server has rejected a certificate that the CA file on disk accepts. */
+    public TlsFailure refine(TlsFailure failure) {
+        return failure == TlsFailure.CLIENT_REJECTED && isClientCertificateTrusted() ? TlsFailure.STALE_CA : failure;
+    }
+
     /** Returns whether the client certificate on disk is currently valid and chains to the CA file on disk. */
-    public boolean isClientCertificateTrusted() {
+    private boolean isClientCertificateTrusted() {
         if (files.cert().isEmpty()) {
             return false;
         }
@@ -92,6 +97,8 @@ public final class ClientTls {
         // anyway.
         SslContextBuilder builder = GrpcSslContexts.configure(SslContextBuilder.forClient(), SslProvider.JDK)
                 .ciphers(Http2SecurityUtil.CIPHERS, SupportedCipherSuiteFilter.INSTANCE)
+                // A resumed session skips the certificates, and would hide that they have been replaced.
+                .sessionTimeout(1)
                 .trustManager(AgentPem.of(files.ca()).trustManager());
         if (files.cert().isPresent() && files.key().isPresent()) {
             builder.keyManager(KeyManagers.read(

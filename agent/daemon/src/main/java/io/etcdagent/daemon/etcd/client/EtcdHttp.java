@@ -4,15 +4,17 @@ import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.systemd.LineTail;
 import io.netty.handler.ssl.JdkSslContext;
 import io.netty.handler.ssl.SslContext;
+import io.netty.handler.ssl.SslContextBuilder;
+import io.netty.handler.ssl.SslProvider;
+import io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.InterruptedIOException;
+import java.net.ConnectException;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
-import java.net.SocketException;
 import java.net.URI;
-import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
@@ -24,6 +26,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -46,19 +49,36 @@ public class EtcdHttp {
     private final LongSupplier nanoClock;
 
     private interface ResponseReader<T> {
-        T read(InputStream response) throws IOException;
+        T read(InputStream response, Duration roundTrip) throws IOException;
     }
 
-    /**
-     * Thrown when the server closes the connection before the request is sent. With TLS 1.3, a server that rejects the
-     * client certificate may close the connection before the client can read the alert.
-     */
-    public static final class ConnectionAbortedException extends IOException {
+    /** The point at which a connection failed. */
+    public enum Stage {
+        RESOLVE,
+        /** There was no answer or no route. */
+        CONNECT,
+        REFUSED,
+        /** With TLS 1.3, a server that rejects the client certificate may close before its alert can be read. */
+        HANDSHAKE,
+        /** The server has closed the connection, or sent an alert, instead of a response. */
+        RESPONSE,
+        /** The connection was accepted, but the handshake or the response did not arrive in time. */
+        TIMEOUT
+    }
 
+    /** Thrown when a request fails. */
+    public static final class ProbeException extends IOException {
         private static final long serialVersionUID = 1;
 
-        private ConnectionAbortedException(IOException cause) {
-            super(cause.getMessage(), cause);
+        private final Stage stage;
+
+        public ProbeException(Stage stage, @Nullable String message, @Nullable IOException cause) {
+            super(message, cause);
+            this.stage = stage;
+        }
+
+        public Stage stage() {
+            return stage;
         }
     }
 
@@ -79,7 +99,7 @@ public class EtcdHttp {
      * @param timeout the limit for the entire request, excluding DNS resolution
      */
     public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {
-        return exchange(endpoint, "/metrics", timeout, response -> {
+        return exchange(endpoint, "/metrics", timeout, true, (response, roundTrip) -> {
             byte[] start = response.readNBytes("HTTP/1.0 200 ".length());
             Matcher status = STATUS_LINE.matcher(new String(start, StandardCharsets.ISO_8859_1));
             if (!status.lookingAt()) {
@@ -95,39 +115,54 @@ public class EtcdHttp {
         });
     }
 
-    /** Waits for the first byte of a response. On the peer port, etcd can take seconds to close the connection. */
-    public void probe(URI endpoint, String path, Duration timeout) throws IOException {
-        if (exchange(endpoint, path, timeout, InputStream::read) < 0) {
-            throw new IOException("connection closed without a response");
-        }
+    /**
+     * Makes a new connection, and waits for the first byte of a response. On the peer port, etcd can take seconds to
+     * close the connection. Without a TLS configuration, the server is not verified; nothing is taken from it.
+     *
+     * @return how long the TCP handshake took, which is one round trip
+     */
+    public Duration probe(URI endpoint, String path, Duration timeout) throws ProbeException {
+        return exchange(endpoint, path, timeout, false, (response, roundTrip) -> {
+            if (response.read() < 0) {
+                throw new IOException("connection closed without a response");
+            }
+            return roundTrip;
+        });
     }
 
-    private <T> T exchange(URI endpoint, String path, Duration timeout, ResponseReader<T> reader) throws IOException {
-        if (Thread.currentThread().isInterrupted()) {
-            throw new InterruptedIOException("the agent is shutting down");
-        }
+    private <T> T exchange(URI endpoint, String path, Duration timeout, boolean requireCa, ResponseReader<T> reader)
+            throws ProbeException {
         Deadline deadline = Deadline.after(timeout, nanoClock);
+        Stage stage = Stage.RESOLVE;
         // Bypass any proxy configured in the environment.
         try (Socket plainSocket = new Socket(Proxy.NO_PROXY)) {
+            if (Thread.currentThread().isInterrupted()) {
+                throw new InterruptedIOException("the agent is shutting down");
+            }
+            InetSocketAddress address = resolve(endpoint);
+            stage = Stage.CONNECT;
+            deadline = Deadline.after(timeout, nanoClock);
             closeAfter(timeout, plainSocket);
-            Socket socket = connect(plainSocket, endpoint);
+            long startNanos = nanoClock.getAsLong();
+            plainSocket.connect(address);
+            Duration roundTrip = Duration.ofNanos(nanoClock.getAsLong() - startNanos);
+            stage = Stage.HANDSHAKE;
+            Socket socket = "https".equals(endpoint.getScheme())
+                    ? wrapWithTls(plainSocket, host(endpoint), address.getPort(), requireCa)
+                    : plainSocket;
+            // With TLS, the first write performs the handshake.
             String request = "GET " + path + " HTTP/1.0\r\nHost: " + endpoint.getRawAuthority() + "\r\n\r\n";
-            send(socket, request);
-            return reader.read(socket.getInputStream());
-        } catch (UnknownHostException e) {
-            throw new IOException("cannot resolve host " + UrlHost.of(endpoint), e);
-        } catch (IOException e) {
-            throw deadline.isExpired() ? new IOException("timed out after " + timeout.toMillis() + " ms", e) : e;
-        }
-    }
-
-    /** Sends the request. With TLS, the first write performs the handshake. */
-    private static void send(Socket socket, String request) throws IOException {
-        try {
             socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
+            stage = Stage.RESPONSE;
+            return reader.read(socket.getInputStream(), roundTrip);
         } catch (IOException e) {
-            boolean isReset = e instanceof SocketException || e.getCause() instanceof SocketException;
-            throw isReset ? new ConnectionAbortedException(e) : e;
+            if (deadline.isExpired() && stage != Stage.RESOLVE) {
+                throw new ProbeException(
+                        stage == Stage.CONNECT ? stage : Stage.TIMEOUT,
+                        "timed out after " + timeout.toMillis() + " ms",
+                        e);
+            }
+            throw new ProbeException(e instanceof ConnectException ? Stage.REFUSED : stage, e.getMessage(), e);
         }
     }
 
@@ -146,20 +181,36 @@ public class EtcdHttp {
                 });
     }
 
-    private Socket connect(Socket plainSocket, URI endpoint) throws IOException {
-        int port = UrlHost.port(endpoint);
-        if (port < 0) {
+    private static InetSocketAddress resolve(URI endpoint) throws IOException {
+        if (UrlHost.port(endpoint) < 0) {
             throw new IOException("the URL has no host or port");
         }
-        String host = UrlHost.of(endpoint).replaceFirst("^\\[(.*)\\]$", "$1");
-        plainSocket.connect(new InetSocketAddress(host, port));
-        return "https".equals(endpoint.getScheme()) ? wrapWithTls(plainSocket, host, port) : plainSocket;
+        InetSocketAddress address = new InetSocketAddress(host(endpoint), UrlHost.port(endpoint));
+        if (address.isUnresolved()) {
+            throw new IOException("cannot resolve host " + UrlHost.of(endpoint));
+        }
+        return address;
+    }
+
+    private static String host(URI endpoint) {
+        return UrlHost.of(endpoint).replaceFirst("^\\[(.*)\\]$", "$1");
     }
 
     /** Uses the same certificates, cipher suites and host name verification as the gRPC connections. */
-    private Socket wrapWithTls(Socket plainSocket, String host, int port) throws IOException {
-        if (tls.isEmpty()) {
+    private Socket wrapWithTls(Socket plainSocket, String host, int port, boolean requireCa) throws IOException {
+        if (tls.isEmpty() && requireCa) {
             throw new IOException("no certificate authority is configured");
+        }
+        if (tls.isEmpty()) {
+            // etcd would log a connection that ends without a handshake.
+            SslContext unverified = SslContextBuilder.forClient()
+                    .sslProvider(SslProvider.JDK)
+                    .trustManager(InsecureTrustManagerFactory.INSTANCE)
+                    .build();
+            return ((JdkSslContext) unverified)
+                    .context()
+                    .getSocketFactory()
+                    .createSocket(plainSocket, host, port, true);
         }
         SslContext context;
         try {

@@ -1,7 +1,9 @@
 package io.etcdagent.daemon.etcd.client;
 
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.URI;
+import java.net.UnknownHostException;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -47,6 +49,20 @@ public class Network {
             checkBind(url, false);
             return true;
         } catch (IOException e) {
+            return false;
+        }
+    }
+
+    /**
+     * Returns whether a connection to the URL from this host ends where one from another host would. It does not behind
+     * NAT, or if the host's name resolves to a loopback address here, as it does on Debian.
+     */
+    public boolean isSameForAllHosts(URI url) {
+        try {
+            InetAddress address = InetAddress.getByName(UrlHost.of(url));
+            return isLocal(url)
+                    && (!address.isLoopbackAddress() || address.getHostAddress().equals(UrlHost.of(url)));
+        } catch (UnknownHostException e) {
             return false;
         }
     }

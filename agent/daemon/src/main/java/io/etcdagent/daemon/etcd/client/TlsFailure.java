@@ -47,7 +47,8 @@ public enum TlsFailure {
         if (contains(causes, CertPathBuilderException.class) || contains(causes, CertPathValidatorException.class)) {
             return Optional.of(SERVER_UNTRUSTED);
         }
-        if (contains(causes, NotSslRecordException.class)) {
+        // The JDK's sockets have no exception type for this.
+        if (contains(causes, NotSslRecordException.class) || hasMessage(causes, "unrecognized SSL message")) {
             return Optional.of(NOT_TLS);
         }
         // Outside a handshake, a CertificateException refers to the agent's own files.
@@ -55,13 +56,16 @@ public enum TlsFailure {
             return Optional.of(SERVER_INVALID);
         }
         // The JDK has no exception type for a received alert.
-        boolean alert = causes.stream()
-                .anyMatch(cause -> cause instanceof SSLException
-                        && String.valueOf(cause.getMessage()).contains("Received fatal alert"));
-        return alert ? Optional.of(CLIENT_REJECTED) : Optional.empty();
+        return hasMessage(causes, "Received fatal alert") ? Optional.of(CLIENT_REJECTED) : Optional.empty();
     }
 
     private static boolean contains(List<Throwable> causes, Class<? extends Throwable> type) {
         return causes.stream().anyMatch(type::isInstance);
+    }
+
+    private static boolean hasMessage(List<Throwable> causes, String text) {
+        return causes.stream()
+                .anyMatch(cause -> cause instanceof SSLException
+                        && String.valueOf(cause.getMessage()).contains(text));
     }
 }

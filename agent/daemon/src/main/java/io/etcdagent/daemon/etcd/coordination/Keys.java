@@ -68,6 +68,15 @@ public record Keys(String prefix) {
         return diskSpaceReports() + member.hex();
     }
 
+    public String findings() {
+        return prefix + "/findings/";
+    }
+
+    /** Returns the key in which a member's agent publishes its first finding. */
+    public String finding(MemberId member) {
+        return findings() + member.hex();
+    }
+
     public String backups() {
         return prefix + "/backup/";
     }

@@ -57,6 +57,11 @@ public interface EtcdUnit {
         return false;
     }
 
+    /** Returns the memory that etcd may use, in bytes: the limit of its unit, or else the host's memory. 0 if unknown. */
+    default long memoryLimit() {
+        return 0;
+    }
+
     /** Returns whether etcd-agent-guard.service is enabled for the unit. Does not query the service manager. */
     default boolean isGuarded() {
         return false;

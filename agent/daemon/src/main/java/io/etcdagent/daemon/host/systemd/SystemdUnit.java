@@ -7,6 +7,7 @@ import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -133,6 +134,26 @@ public final class SystemdUnit implements EtcdUnit {
     @Override
     public boolean hasJob() throws UnitException {
         return ServiceProperties.read(systemctl, unit, List.of("Job")).hasJob();
+    }
+
+    @Override
+    public long memoryLimit() {
+        try {
+            // An unset limit is "infinity" (systemd.resource-control(5)).
+            Stream<String> limits =
+                    ServiceProperties.read(systemctl, unit, List.of("MemoryMax", "MemoryHigh", "MemoryLimit"))
+                            .values()
+                            .values()
+                            .stream();
+            long totalKib = Long.parseLong(
+                    Files.readAllLines(Path.of("/proc/meminfo")).get(0).replaceAll("\\D", ""));
+            return limits.filter(limit -> limit.matches("\\d{1,18}"))
+                    .mapToLong(Long::parseLong)
+                    .reduce(totalKib * 1024, Math::min);
+        } catch (UnitException | IOException e) {
+            log.debug("Cannot read the memory limit of {}: {}", unit, e.getMessage());
+            return 0;
+        }
     }
 
     /** {@inheritDoc} Checks for the symbolic link that {@code systemctl enable} creates. */

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.protocol.FailureTolerance;
 import java.net.URI;
 import java.nio.file.Path;
@@ -16,6 +17,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Stream;
 
 /**
@@ -31,8 +33,8 @@ import java.util.stream.Stream;
  * @param observedAtNanos the time of the probe, from {@link System#nanoTime}
  * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
  * @param otherClusters other clusters that are live at the addresses of current or former members
- * @param peerTlsFailures the peers to which the local member could not reconnect with the TLS files now on disk
- * @param connectivity the connectivity problems derived from previous checks
+ * @param findings what this and the other agents have found wrong with the members, most severe first
+ * @param absences the members whose host may be permanently lost, with the time since they were last known to be alive
  */
 public record ClusterView(
         Optional<MemberList> members,
@@ -45,11 +47,13 @@ public record ClusterView(
         Optional<ClusterMismatch> clusterMismatch,
         DataLoss dataLoss,
         List<OtherCluster> otherClusters,
-        Map<Member, TlsFailure> peerTlsFailures,
-        Connectivity connectivity) {
+        List<Finding> findings,
+        Map<MemberId, Duration> absences) {
 
     /** The ID that etcd derives from its default peer URL and token. */
     private static final ClusterId DEFAULT_ID = ClusterId.parse("cdf818194e3a8c32");
+
+    private static final Set<Symptom> SLOWNESS = Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK);
 
     /** Returns a builder for a view that is initially empty. */
     public static Builder builder() {
@@ -68,8 +72,8 @@ public record ClusterView(
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(dataLoss)
                 .otherClusters(otherClusters)
-                .peerTlsFailures(peerTlsFailures)
-                .connectivity(connectivity);
+                .findings(findings)
+                .absences(absences);
     }
 
     /**
@@ -242,13 +246,71 @@ public record ClusterView(
         return toBuilder().otherClusters(others).build();
     }
 
-    /** Returns a copy with the results of {@link NewConnectionProbe}. */
-    public ClusterView withNewConnections(
-            List<MemberObservation> newObservations, Map<Member, TlsFailure> peerFailures) {
-        return toBuilder()
-                .observations(newObservations)
-                .peerTlsFailures(peerFailures)
-                .build();
+    public ClusterView withFindings(List<Finding> additional) {
+        return additional.isEmpty()
+                ? this
+                : toBuilder()
+                        .findings(Stream.concat(findings.stream(), additional.stream())
+                                .toList())
+                        .build();
+    }
+
+    /** Returns the findings that point to the member. */
+    public List<Finding> findingsAbout(Member member) {
+        return findings.stream()
+                .filter(finding -> finding.suspects(this).contains(member.id()))
+                .toList();
+    }
+
+    /** Returns whether this agent has seen the member lose contact repeatedly. It may be healthy at the moment. */
+    public boolean isFlapping(Member member) {
+        return findingsAbout(member).stream()
+                .anyMatch(finding -> finding.symptom() == Symptom.FLAPPING && !finding.isReported());
+    }
+
+    /** Returns whether the member's peer URLs refuse new connections from this host. */
+    public boolean refusesPeers(Member member) {
+        return findings.stream()
+                .anyMatch(finding -> finding.symptom() == Symptom.REFUSED
+                        && !finding.isReported()
+                        && finding.peers().contains(member.id()));
+    }
+
+    /** Returns what slows down the leader. Every write waits for it, so requests to any member may time out. */
+    public Optional<Finding> slowLeader() {
+        return findings.stream()
+                .filter(finding -> SLOWNESS.contains(finding.symptom()))
+                .filter(finding -> finding.suspects(this).stream()
+                        .anyMatch(
+                                id -> status(id).filter(MemberStatus::isLeader).isPresent()))
+                .findFirst();
+    }
+
+    /** Returns why the local member does not serve, or would not, because of its host or the network. */
+    public Optional<Finding> localFault() {
+        return findings.stream()
+                .filter(finding -> !finding.isReported() && isLocalFault(finding))
+                .findFirst();
+    }
+
+    private boolean isLocalFault(Finding finding) {
+        boolean suspected = localId.filter(finding.suspects(this)::contains).isPresent();
+        return switch (finding.symptom()) {
+            case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT, SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected;
+            // A single peer may just have moved, in which case it connects to this member instead.
+            case REFUSED -> suspected && finding.isOutboundFailure();
+            default ->
+                finding.isOutboundFailure()
+                        ? suspected || isNeeded(finding.peers())
+                        : suspected && finding.source().clientPort();
+        };
+    }
+
+    /** Returns whether the local member could not serve without a connection to these peers. */
+    private boolean isNeeded(List<MemberId> peers) {
+        MemberList list = members.orElseThrow();
+        return list.voters().size() - peers.size() < list.quorum()
+                || statuses().anyMatch(status -> status.isLeader() && peers.contains(status.memberId()));
     }
 
     /** Returns whether at least two clusters accept writes. */
@@ -409,12 +471,13 @@ public record ClusterView(
                 .toList();
     }
 
-    /** Returns whether the member repeatedly loses contact with the cluster. It may be healthy at the moment. */
-    public boolean isFlapping(Member member) {
-        return connectivity.flapping().containsKey(member.id());
+    /** Returns a sentence about the member's absence, or empty if it is not absent. */
+    public Optional<String> describeAbsence(Member member) {
+        return Optional.ofNullable(absences.get(member.id()))
+                .map(duration -> member.label() + " has not responded for at least " + Finding.format(duration) + ".");
     }
 
-    /** Returns the failure tolerance of the current member list. Flapping members do not count as healthy. */
+    /** Returns the failure tolerance of the current member list. A member that could not reconnect does not count. */
     public FailureTolerance failureTolerance() {
         return failureTolerance(members.map(MemberList::voters).orElse(List.of()));
     }
@@ -428,9 +491,17 @@ public record ClusterView(
 
     private FailureTolerance failureTolerance(List<Member> voters) {
         long healthyVoters = voters.stream()
-                .filter(voter -> problems(voter).isEmpty() && !isFlapping(voter))
+                .filter(voter -> problems(voter).isEmpty()
+                        && findingsAbout(voter).stream().noneMatch(ClusterView::isUnreliable))
                 .count();
         return FailureTolerance.of(voters.size(), (int) healthyVoters);
+    }
+
+    private static boolean isUnreliable(Finding finding) {
+        return finding.is(Symptom.Category.CONNECTION)
+                || finding.is(Symptom.Category.FAULT)
+                || finding.symptom() == Symptom.ETCD_CANNOT_CONNECT
+                || finding.symptom() == Symptom.FLAPPING;
     }
 
     /** Returns the local member, or empty if it is unknown or not on the member list. */
@@ -558,8 +629,8 @@ public record ClusterView(
         private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
         private DataLoss dataLoss = DataLoss.NONE;
         private List<OtherCluster> otherClusters = List.of();
-        private Map<Member, TlsFailure> peerTlsFailures = Map.of();
-        private Connectivity connectivity = Connectivity.STABLE;
+        private List<Finding> findings = List.of();
+        private Map<MemberId, Duration> absences = Map.of();
 
         private Builder() {}
 
@@ -613,14 +684,34 @@ public record ClusterView(
             return this;
         }
 
-        public Builder peerTlsFailures(Map<Member, TlsFailure> peerTlsFailures) {
-            this.peerTlsFailures = peerTlsFailures;
+        /** Those about client connections are left out, because {@link #build} derives them from the observations. */
+        public Builder findings(List<Finding> findings) {
+            this.findings = findings.stream()
+                    .filter(finding -> !finding.source().clientPort())
+                    .toList();
             return this;
         }
 
-        public Builder connectivity(Connectivity connectivity) {
-            this.connectivity = connectivity;
+        public Builder absences(Map<MemberId, Duration> absences) {
+            this.absences = absences;
             return this;
+        }
+
+        private List<Finding> allFindings() {
+            List<Finding> clientFailures = Finding.merge(observations.stream()
+                    .flatMap(observation -> observation.tlsFailure().stream()
+                            .map(failure -> Finding.of(
+                                            Symptom.of(failure),
+                                            localId.orElse(MemberId.NONE),
+                                            List.of(observation.member().id()),
+                                            observation
+                                                    .endpoint()
+                                                    .map(UrlHost::port)
+                                                    .orElse(0))
+                                    .from(Finding.Source.CLIENT))));
+            return Stream.concat(clientFailures.stream(), findings.stream())
+                    .sorted(Comparator.comparing(Finding::symptom))
+                    .toList();
         }
 
         public ClusterView build() {
@@ -635,8 +726,8 @@ public record ClusterView(
                     clusterMismatch,
                     dataLoss,
                     otherClusters,
-                    peerTlsFailures,
-                    connectivity);
+                    allFindings(),
+                    absences);
         }
     }
 }

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
@@ -21,11 +22,13 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -111,10 +114,15 @@ public final class HealthReporter {
         } else if (!available && !view.isMajorityFailingTls()) {
             reasons.add(view.quorum().describe());
         }
+        // The cause of an outage comes before its effects, and a slow member after one that is down.
+        reasons.addAll(describe(view, finding -> explainsOutage(finding, view)));
         list.members().stream()
+                .filter(member -> !isExplained(member, view))
                 .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
                 .forEach(member -> reasons.addAll(memberProblems(view, member)));
-        list.members().forEach(member -> reasons.addAll(connectivityProblems(view, member)));
+        list.members().forEach(member -> view.describeAbsence(member).ifPresent(reasons::add));
+        reasons.addAll(
+                describe(view, finding -> finding.is(Symptom.Category.IMPAIRMENT) && !explainsOutage(finding, view)));
         Map<Member, MemberStatus> statuses = view.statusByMember();
         addLeaderReasons(view, statuses, reasons);
         addAlarmReasons(view, statuses, reasons);
@@ -150,9 +158,6 @@ public final class HealthReporter {
         List<String> reasons = new ArrayList<>();
         cluster.describeOtherClusters().ifPresent(reasons::add);
         cluster.dataLoss().cluster().ifPresent(reasons::add);
-        TlsAdvice.forClients(cluster)
-                .or(() -> TlsAdvice.forPeers(cluster))
-                .ifPresent(advice -> reasons.add(advice.cause()));
         return reasons;
     }
 
@@ -163,13 +168,33 @@ public final class HealthReporter {
         return view.quorum() == Quorum.UNKNOWN && !serverFault ? Verdict.UNKNOWN : Verdict.UNAVAILABLE;
     }
 
-    private static List<String> connectivityProblems(ClusterView view, Member member) {
-        List<String> reasons = new ArrayList<>();
-        view.connectivity().describeFlapping(member).ifPresent(reasons::add);
+    private static boolean explainsOutage(Finding finding, ClusterView view) {
+        return finding.is(Symptom.Category.FAULT)
+                || finding.is(Symptom.Category.CONNECTION)
+                || (view.slowLeader().equals(Optional.of(finding))
+                        && view.observations().stream()
+                                .allMatch(member -> member.status().isPresent()))
+                || view.find(finding.member())
+                        .filter(member -> !view.isServing(member) && finding.explainsOutageOf(member, view))
+                        .isPresent();
+    }
 
-        view.connectivity().describeAbsence(member).ifPresent(reasons::add);
+    /** Returns whether a finding says why the member is unhealthy, which makes the failed request a detail. */
+    private static boolean isExplained(Member member, ClusterView view) {
+        return view.findingsAbout(member).stream()
+                .anyMatch(finding -> finding.source().clientPort()
+                        || (finding.is(Symptom.Category.FAULT)
+                                && (finding.id() == DiagnosisId.ROLLED_BACK
+                                        || !view.rolledBackMembers().containsKey(member.id()))));
+    }
 
-        return reasons;
+    /** Describes the selected findings. Several agents may have made the same one. */
+    private static List<String> describe(ClusterView view, Predicate<Finding> selection) {
+        Map<String, String> sentences = new LinkedHashMap<>();
+        view.findings().stream()
+                .filter(selection)
+                .forEach(finding -> sentences.putIfAbsent(finding.describe(view), finding.describeWithSource(view)));
+        return List.copyOf(sentences.values());
     }
 
     private static String describeListAge(ClusterView view) {
@@ -274,9 +299,19 @@ public final class HealthReporter {
             reasons.add("This report is stale: the last health check was " + age.toSeconds() + " s ago.");
         }
         reasons.addAll(clusterWideFindings(view));
-        unitProblem(observation).ifPresent(reasons::add);
         List<String> localProblems = localMemberProblems(view);
-        if (!isUnavailableBecauseUnitIsDown(observation)) {
+        reasons.addAll(describe(
+                view,
+                finding -> !finding.isReported()
+                        && explainsOutage(finding, view)
+                        && (finding.is(Symptom.Category.CONNECTION)
+                                || view.localId().equals(Optional.of(finding.member())))));
+        unitProblem(observation).ifPresent(reasons::add);
+        boolean explained = view.clusterMismatch().isEmpty()
+                && view.localMember()
+                        .filter(member -> isExplained(member, view))
+                        .isPresent();
+        if (!explained && !isUnavailableBecauseUnitIsDown(observation)) {
             reasons.addAll(localProblems);
         }
         reasons.addAll(additional.node());

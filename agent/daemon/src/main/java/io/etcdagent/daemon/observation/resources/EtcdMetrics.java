@@ -1,14 +1,18 @@
 package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.client.EtcdHttp;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
+import java.util.function.Predicate;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
@@ -28,7 +32,8 @@ public record EtcdMetrics(
         double leaderChanges,
         OptionalDouble quota,
         OptionalDouble compactRevision,
-        boolean sendingSnapshot) {
+        boolean sendingSnapshot,
+        Load load) {
 
     private static final String SNAPSHOT_SERIES =
             "(?:etcd_network_snapshot_send_inflights_total|grpc_server_(?:started|handled)_total(?=\\S*\"Snapshot\"))\\S*";
@@ -37,9 +42,25 @@ public record EtcdMetrics(
 
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
 
-    /** Matches one line of a disk, server or storage metric in the Prometheus text format. */
-    static final Pattern SAMPLE = Pattern.compile(SNAPSHOT_SERIES + " " + NUMBER
+    private static final String LOAD_SERIES = "process_cpu_seconds_total|go_memstats_(?:sys|heap_released)_bytes"
+            + "|etcd_network_(?:active_peers|peer_round_trip_time_seconds_count)\\S*";
+
+    private static final Pattern PROBED_PEER =
+            Pattern.compile("etcd_network_peer_round_trip_time_seconds_count[{]To=\"([0-9a-f]{1,16})\"[}]");
+
+    /** Matches one line of a metric that this class reads, in the Prometheus text format. */
+    static final Pattern SAMPLE = Pattern.compile("(?:" + SNAPSHOT_SERIES + "|" + LOAD_SERIES + ") " + NUMBER
             + "|etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
+
+    /**
+     * What the process is doing.
+     *
+     * @param slowRequests the requests that took etcd longer than 100 ms to execute
+     * @param memoryBytes what Go has taken from the kernel. Excludes the database file, whose pages can be reclaimed
+     * @param inactivePeers how often etcd has probed each serving peer that it does not consider connected
+     */
+    public record Load(
+            double slowRequests, double cpuSeconds, double memoryBytes, Map<MemberId, Double> inactivePeers) {}
 
     /**
      * A latency histogram.
@@ -63,7 +84,7 @@ public record EtcdMetrics(
                     sum - previous.sum);
         }
 
-        private long countUpTo(double bound) {
+        long countUpTo(double bound) {
             return buckets.stream()
                     .filter(bucket -> bucket.bound() == bound)
                     .mapToLong(Bucket::count)
@@ -97,13 +118,15 @@ public record EtcdMetrics(
     /**
      * Scrapes the first URL that serves the metrics.
      *
+     * @param isServing whether a member is up. It is no finding that etcd cannot connect to the others
      * @throws IOException if all URLs fail. The message lists each error
      */
-    static EtcdMetrics read(EtcdHttp http, List<URI> urls, long timestampNanos) throws IOException {
+    static EtcdMetrics read(EtcdHttp http, List<URI> urls, long timestampNanos, Predicate<MemberId> isServing)
+            throws IOException {
         List<String> failures = new ArrayList<>();
         for (URI url : urls) {
             try {
-                return parse(http.readMetrics(url, SAMPLE, REQUEST_TIMEOUT), timestampNanos);
+                return parse(http.readMetrics(url, SAMPLE, REQUEST_TIMEOUT), timestampNanos, isServing);
             } catch (IOException e) {
                 failures.add(url + "/metrics: " + e.getMessage());
             }
@@ -116,7 +139,8 @@ public record EtcdMetrics(
      *
      * @throws IOException if the page is truncated or not from etcd
      */
-    static EtcdMetrics parse(List<String> lines, long timestampNanos) throws IOException {
+    static EtcdMetrics parse(List<String> lines, long timestampNanos, Predicate<MemberId> isServing)
+            throws IOException {
         Map<String, Double> samples = new LinkedHashMap<>();
         lines.stream().map(line -> line.split(" ", 2)).forEach(pair -> samples.put(pair[0], Double.valueOf(pair[1])));
         return new EtcdMetrics(
@@ -127,7 +151,27 @@ public record EtcdMetrics(
                 optional(samples, "etcd_server_quota_backend_bytes"),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
-                        || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total"));
+                        || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total"),
+                new Load(
+                        sum(samples, "etcd_server_slow_apply_total"),
+                        sum(samples, "process_cpu_seconds_total"),
+                        sum(samples, "go_memstats_sys_bytes") - sum(samples, "go_memstats_heap_released_bytes"),
+                        inactivePeers(samples, isServing)));
+    }
+
+    private static Map<MemberId, Double> inactivePeers(Map<String, Double> samples, Predicate<MemberId> isServing) {
+        Map<MemberId, Double> peers = new HashMap<>();
+        samples.forEach((name, probes) -> {
+            Matcher peer = PROBED_PEER.matcher(name);
+            if (peer.matches()
+                    && isServing.test(MemberId.parse(peer.group(1)))
+                    && samples.entrySet().stream()
+                            .noneMatch(active -> active.getKey().endsWith("Remote=\"" + peer.group(1) + "\"}")
+                                    && active.getValue() > 0)) {
+                peers.put(MemberId.parse(peer.group(1)), probes);
+            }
+        });
+        return Map.copyOf(peers);
     }
 
     private static double sum(Map<String, Double> samples, String name) {

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.client.CertificateInfo;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.TlsAdvice;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.UncompactedPeriod;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
@@ -27,7 +26,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Function;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -45,6 +43,10 @@ public record HealthChecks(
         Optional<NodeMeasurements> latest,
         Duration age,
         Instant now) {
+
+    /** etcd reloads certificates and keys on every handshake, but CA files only at startup (etcd issue 11555). */
+    public static final String CA_ROTATION_GUIDE =
+            "To replace a CA, see /usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca";
 
     /** Three times the measurement interval. */
     private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);
@@ -324,18 +326,8 @@ public record HealthChecks(
                 false,
                 changes + (changes == 1 ? " leader change" : " leader changes") + " in the last "
                         + formatWindow(samples) + " (threshold " + formatNumber(threshold(Check.LEADER_CHANGES)) + ").",
-                leaderChangesRemedy());
-    }
-
-    private String leaderChangesRemedy() {
-        String flapping = cluster.connectivity().flapping().keySet().stream()
-                .sorted()
-                .map(cluster::label)
-                .collect(Collectors.joining(", "));
-        return flapping.isEmpty()
-                ? "Check etcd's log: journalctl -u etcd --since -1h | grep -E 'lost leader|elected leader|slow'."
-                        + " The usual causes are slow disks and networks. On each node, run: etcd-agentctl health --detail"
-                : "The likely cause is the unstable connection of " + flapping + ".";
+                "The usual causes are slow disks and networks. Check etcd's log: journalctl -u etcd --since -1h"
+                        + " | grep -E 'lost leader|elected leader|slow'");
     }
 
     /** Checks the lag of the slowest voter. Learners are excluded, because they may still be catching up. */
@@ -401,7 +393,7 @@ public record HealthChecks(
                         ? "Next certificate to expire (" + certificateCount + " checked): " + nextExpiry + "."
                         : String.join(". ", expiring) + ".",
                 "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart. "
-                        + TlsAdvice.CA_ROTATION_STEPS);
+                        + CA_ROTATION_GUIDE);
     }
 
     private CheckView openFiles() throws NoResultException {

@@ -2,12 +2,15 @@ package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.client.EtcdHttp;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -39,10 +42,16 @@ public final class NodeMonitor implements AutoCloseable {
     /** How long scrapes are retained for computing rates. */
     static final Duration METRICS_RETENTION = Duration.ofHours(1);
 
+    /** While etcd has work to do, or something is wrong, the interval is divided by this. */
+    private static final int ATTENTIVE_DIVISOR = 4;
+
+    private static final int MAX_THREAD_SAMPLES = 3;
+
     private final Supplier<Sources> sourcesSupplier;
     private final EtcdHttp http;
     private final Supplier<ClusterView> cluster;
     private final LongSupplier etcdPid;
+    private final LongSupplier memoryLimitSource;
     private final Map<Check, Double> thresholds;
     private final Duration interval;
     private final Time time;
@@ -58,7 +67,16 @@ public final class NodeMonitor implements AutoCloseable {
     private long measuredPid = -1;
 
     private final long startNanos;
+    // Confined to the loop thread.
+    private final List<ThreadStats> threads = new ArrayList<>();
+    private long processSeenNanos;
+    private long measuredIndex;
+    private long memoryLimit;
+    private double memoryAtLimitQuery;
+    private List<CheckView> criticalChecks = List.of();
+
     private volatile @Nullable NodeMeasurements latest;
+    private volatile List<Finding> findings = List.of();
 
     /**
      * The resources to measure.
@@ -123,6 +141,7 @@ public final class NodeMonitor implements AutoCloseable {
      * @param sourcesSupplier supplies the current sources
      * @param cluster supplies the latest cluster view
      * @param etcdPid supplies the PID of the local etcd, or 0 if it is not running
+     * @param memoryLimitSource asks for the memory that etcd may use, in bytes; 0 if unknown
      * @param thresholds the thresholds of the enabled checks
      */
     public NodeMonitor(
@@ -130,6 +149,7 @@ public final class NodeMonitor implements AutoCloseable {
             EtcdHttp http,
             Supplier<ClusterView> cluster,
             LongSupplier etcdPid,
+            LongSupplier memoryLimitSource,
             Map<Check, Double> thresholds,
             Duration interval,
             Time time) {
@@ -137,6 +157,7 @@ public final class NodeMonitor implements AutoCloseable {
         this.http = http;
         this.cluster = cluster;
         this.etcdPid = etcdPid;
+        this.memoryLimitSource = memoryLimitSource;
         this.thresholds = thresholds;
         this.interval = interval;
         this.time = time;
@@ -162,7 +183,8 @@ public final class NodeMonitor implements AutoCloseable {
     /** Queries etcd for its current quota, which may have been raised since the last measurement. */
     public OptionalLong currentQuota() {
         try {
-            OptionalDouble quota = EtcdMetrics.read(http, sourcesSupplier.get().metricsUrls(), time.nanos())
+            OptionalDouble quota = EtcdMetrics.read(
+                            http, sourcesSupplier.get().metricsUrls(), time.nanos(), this::isServing)
                     .quota();
             return quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : OptionalLong.empty();
         } catch (IOException e) {
@@ -175,7 +197,8 @@ public final class NodeMonitor implements AutoCloseable {
         List<URI> localUrls = sourcesSupplier.get().metricsUrls();
         List<URI> urls = localUrls.contains(endpoint) ? localUrls : List.of(endpoint);
         try {
-            return Optional.of(EtcdMetrics.read(http, urls, time.nanos()).sendingSnapshot());
+            return Optional.of(
+                    EtcdMetrics.read(http, urls, time.nanos(), this::isServing).sendingSnapshot());
         } catch (IOException e) {
             return Optional.empty();
         }
@@ -186,18 +209,93 @@ public final class NodeMonitor implements AutoCloseable {
         return new HealthChecks(thresholds, cluster.get(), latest(), age(), time.now()).views();
     }
 
+    /** Returns what is wrong with the running local member. Does not block. */
+    public List<Finding> findings() {
+        return findings;
+    }
+
     /**
-     * Takes a measurement if one is due. It is due early for a new etcd process, whose quota and certificates may have
-     * changed, and while a result is critical, so that a recovery is detected quickly.
+     * Samples etcd's threads, and takes a measurement if one is due. It is due at once for a new etcd process, whose
+     * quota and certificates may have changed, and while a result is critical, so that a recovery is detected quickly.
      */
     private Duration poll() {
         long pid = etcdPid.getAsLong();
-        boolean critical = checks().stream().anyMatch(check -> check.state() == CheckState.CRITICAL);
-        if (pid != measuredPid || critical || age().compareTo(interval) >= 0) {
-            measuredPid = pid;
-            measure();
+        if (pid != measuredPid) {
+            threads.clear();
+            processSeenNanos = time.nanos();
+            memoryAtLimitQuery = 0;
+            findings = List.of();
         }
-        return interval.dividedBy(10);
+        sampleThreads(pid);
+        ClusterView view = cluster.get();
+        // Before the measurement, which waits for an etcd that hangs.
+        boolean sick = pid == measuredPid && !evaluate(view).isEmpty();
+        boolean attentive = sick
+                || view.maxCommitIndex() != measuredIndex
+                || vitals().isBusy()
+                || (pid != 0 && time.nanos() - processSeenNanos < interval.toNanos());
+        if (pid != measuredPid
+                || !criticalChecks.isEmpty()
+                || age().compareTo(attentive ? interval.dividedBy(ATTENTIVE_DIVISOR) : interval) >= 0) {
+            measuredPid = pid;
+            measuredIndex = view.maxCommitIndex();
+            measure();
+            updateMemoryLimit();
+            criticalChecks = checks().stream()
+                    .filter(check -> check.state() == CheckState.CRITICAL)
+                    .toList();
+            evaluate(view);
+        }
+        boolean blocked = !threads.isEmpty()
+                && !threads.get(threads.size() - 1).blockedSince().isEmpty();
+        return interval.dividedBy(attentive || blocked ? 12 : 6);
+    }
+
+    private void sampleThreads(long pid) {
+        Map<String, Long> blocked =
+                threads.isEmpty() ? Map.of() : threads.get(threads.size() - 1).blockedSince();
+        ThreadStats.read(pid, time.nanos(), blocked).ifPresentOrElse(threads::add, threads::clear);
+        if (threads.size() > MAX_THREAD_SAMPLES) {
+            threads.remove(0);
+        }
+    }
+
+    /** Asking systemd starts a process, so it is done only when etcd has grown, or is close to the limit. */
+    private void updateMemoryLimit() {
+        double memory =
+                metrics.isEmpty() ? 0 : metrics.get(metrics.size() - 1).load().memoryBytes();
+        if (memory > memoryAtLimitQuery * 1.1
+                || findings.stream().anyMatch(finding -> finding.symptom() == Symptom.MEMORY)) {
+            memoryAtLimitQuery = memory;
+            memoryLimit = memoryLimitSource.getAsLong();
+        }
+    }
+
+    private Vitals vitals() {
+        return new Vitals(latest().map(NodeMeasurements::etcdMetrics).orElse(List.of()), threads, memoryLimit);
+    }
+
+    private List<Finding> evaluate(ClusterView view) {
+        findings = view.localId()
+                .filter(id -> measuredPid != 0)
+                .map(id -> Stream.concat(vitals().findings(id).stream(), toFindings(criticalChecks, id))
+                        .toList())
+                .orElse(List.of());
+        return findings;
+    }
+
+    /** Converts the critical checks that concern the other hosts, which have a symptom of the same name. */
+    public static Stream<Finding> toFindings(List<CheckView> checks, MemberId member) {
+        return checks.stream()
+                .filter(check -> check.state() == CheckState.CRITICAL)
+                .flatMap(check -> Stream.of(Symptom.values())
+                        .filter(symptom -> symptom.wireName().equals(check.id())))
+                .map(symptom -> Finding.of(symptom, member, 0));
+    }
+
+    private boolean isServing(MemberId id) {
+        ClusterView view = cluster.get();
+        return view.find(id).filter(view::isServing).isPresent();
     }
 
     /** Takes one measurement. Not thread-safe. */
@@ -206,7 +304,7 @@ public final class NodeMonitor implements AutoCloseable {
         Optional<String> failure = Optional.empty();
         OptionalDouble quota = OptionalDouble.empty();
         try {
-            EtcdMetrics sample = EtcdMetrics.read(http, sources.metricsUrls(), time.nanos());
+            EtcdMetrics sample = EtcdMetrics.read(http, sources.metricsUrls(), time.nanos(), this::isServing);
             metrics.removeIf(previous -> !sample.isSameProcess(previous)
                     || sample.timestampNanos() - previous.timestampNanos() > METRICS_RETENTION.toNanos());
             metrics.add(sample);

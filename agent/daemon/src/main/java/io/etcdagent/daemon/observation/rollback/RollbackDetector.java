@@ -661,7 +661,10 @@ public final class RollbackDetector implements AutoCloseable {
                         lostWrites = loss;
                     });
         }
-        clusterMark = clusterMark.merge(highest);
+        // A member that was forked off serves alone, while the agent may still be recording the original cluster.
+        if (list.voters().size() > 1 || !observation.cluster().isListUnconfirmed()) {
+            clusterMark = clusterMark.merge(highest);
+        }
     }
 
     /**

@@ -42,7 +42,7 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
             case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));
             case CLEAR_ALARM -> onMember(run -> new ClearAlarmOperation(run, services, storage));
             case REMOVE -> onMember(run -> new RemoveOperation(run, services));
-            case UPDATE_PEER_URL -> onMember(run -> new UpdatePeerUrlOperation(run, services));
+            case UPDATE_PEER_URL -> onMember(run -> new UpdatePeerUrlOperation(run, services, replacement.peerCheck()));
             case LEAVE ->
                 new OperationSpec(
                         this::lastKnownNode,

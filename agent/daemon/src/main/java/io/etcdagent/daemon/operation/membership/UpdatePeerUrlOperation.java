@@ -6,6 +6,7 @@ import io.etcdagent.daemon.decision.gates.PeerUrlGates;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport.PeerSettings;
 import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.PortState;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
@@ -17,6 +18,7 @@ import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.PeerCheck;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.protocol.GateId;
@@ -53,6 +55,7 @@ public final class UpdatePeerUrlOperation extends MembershipOperation {
     private static final NextStep RESTART = new NextStep("To restart it", "etcd-agentctl restart");
 
     private final MemberId member;
+    private final PeerCheck peerCheck;
 
     /** Whether the member list is known to have the new URLs. */
     private boolean updated;
@@ -60,8 +63,9 @@ public final class UpdatePeerUrlOperation extends MembershipOperation {
     /** The latest preflight report. It is kept, so that the operation writes the same URLs that were checked. */
     private @Nullable PreflightReport preflight;
 
-    public UpdatePeerUrlOperation(OperationRun run, OperationServices services) {
+    public UpdatePeerUrlOperation(OperationRun run, OperationServices services, PeerCheck peerCheck) {
         super(run, services);
+        this.peerCheck = peerCheck;
         this.member = run.node().member();
     }
 
@@ -132,8 +136,13 @@ public final class UpdatePeerUrlOperation extends MembershipOperation {
         updateMember();
         // The update may have taken several seconds.
         stop.recheckAndCommit();
+        List<Member> peers = localEtcd.latestView().servingVoters().stream()
+                .filter(voter -> !voter.id().equals(member))
+                .toList();
         run.events().enterPhase(Phase.STOP, "stopping etcd");
-        return start(stop.stopEtcd().orElse(null));
+        Optional<String> stopFailure = stop.stopEtcd();
+        // The member would serve through its own connections even if no peer could reach the new address.
+        return start((stopFailure.isPresent() ? stopFailure : peerCheck.checkInbound(peers, run)).orElse(null));
     }
 
     private void findRecord() throws OperationAbortedException {

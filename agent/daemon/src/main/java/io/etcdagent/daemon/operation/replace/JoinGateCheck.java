@@ -150,7 +150,7 @@ final class JoinGateCheck {
                     : verdict.and(writes);
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
-                    replacement.peerCheck().checkOutbound(cluster.servingVoters(), host.isEtcdDown()),
+                    replacement.peerCheck().checkOutbound(cluster, host.isEtcdDown()),
                     PreflightGate.checkReplacement(
                             replacement.preflight().check(cluster), OperationKind.JOIN, stage.overrides()));
         }

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
+import io.etcdagent.daemon.operation.PeerCheck;
 import java.util.function.Function;
 
 /**

@@ -251,6 +251,7 @@ final class RepairPlannerTest {
                         record,
                         List.of(),
                         "",
+                        Optional.empty(),
                         Optional.empty());
                 Plan plan = RepairPlanner.plan(state);
                 actions.add(plan.action());

@@ -29,7 +29,7 @@ final class CertificateScenarios {
                         ClusterKind.TLS,
                         CertificateScenarios::trustWrongCa,
                         keepsRunning("certificate signed by unknown authority")
-                                .diagnosedAs(DiagnosisId.CERTIFICATE_AUTHORITY)),
+                                .diagnosedWithoutLogAs(DiagnosisId.CERTIFICATE_AUTHORITY)),
                 FailureScenario.of(
                         "certificate-missing",
                         ClusterKind.TLS,

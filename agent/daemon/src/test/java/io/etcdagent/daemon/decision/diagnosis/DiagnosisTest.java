@@ -25,7 +25,6 @@ import static io.etcdagent.protocol.DiagnosisId.QUORUM_UNKNOWN;
 import static io.etcdagent.protocol.DiagnosisId.REMOVED;
 import static io.etcdagent.protocol.DiagnosisId.ROLLED_BACK;
 import static io.etcdagent.protocol.DiagnosisId.SETTINGS_REJECTED;
-import static io.etcdagent.protocol.DiagnosisId.SLOW_DISK;
 import static io.etcdagent.protocol.DiagnosisId.START_LIMIT;
 import static io.etcdagent.protocol.DiagnosisId.START_TIMED_OUT;
 import static io.etcdagent.protocol.DiagnosisId.STOPPED;
@@ -51,14 +50,15 @@ import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
 import java.nio.file.Path;
@@ -121,7 +121,6 @@ final class DiagnosisTest {
         DiagnosisReport diagnosis = assertFindings(List.of(), healthy().withLog("ready to serve client requests"));
 
         assertTrue(diagnosis.healthy());
-        assertEquals(List.of(), diagnosis.ruledOut());
         assertEquals("m1", diagnosis.memberName());
         assertEquals("8000000000000001", diagnosis.memberId());
         assertEquals("host1", diagnosis.host());
@@ -161,6 +160,41 @@ final class DiagnosisTest {
                                 .forEach(member -> cluster.tlsFails(member, TlsFailure.STALE_CA))));
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"UNREACHABLE", "REFUSED", "HOST_NOT_FOUND", "CERTIFICATE_REJECTED"})
+    void diagnose_memberIsCutOff_namesConnectionAndOffersNoReplacement(Symptom symptom) {
+        DiagnosisReport diagnosis = Diagnosis.of(unresponsive(ActiveState.ACTIVATING, Duration.ofMinutes(2))
+                .cluster(cluster -> cluster.peerFails(symptom, 2, 3))
+                .evidence());
+
+        assertTrue(cause(diagnosis).diagnosis().contains("m2, m3"), diagnosis::toString);
+        assertEquals(RepairAction.FIX_MANUALLY, diagnosis.action());
+        assertFalse(steps(diagnosis).contains("recover"), diagnosis::toString);
+    }
+
+    @Test
+    void diagnose_diskHangs_offersNoReplacement() {
+        DiagnosisReport diagnosis = assertFindings(
+                List.of(DiagnosisId.DISK_HUNG),
+                failingReads(Duration.ofMinutes(2))
+                        .cluster(cluster -> cluster.finding(Finding.of(Symptom.DISK_HUNG, ClusterFixture.id(1), 0))));
+
+        assertFalse(steps(diagnosis).contains("recover"), diagnosis::toString);
+    }
+
+    @Test
+    void diagnose_slowDisk_movesLeadershipOnlyFromLeader() {
+        Finding slowLeader = Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(1), 700);
+        Finding slowFollower = Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), 700);
+
+        List<NextStep> steps =
+                EvidenceFixture.planFor(ClusterFixture.of(3).finding(slowLeader).finding(slowFollower));
+        assertTrue(steps.get(0).text().endsWith("move-leader 8000000000000003"), steps::toString);
+        assertFalse(EvidenceFixture.planFor(ClusterFixture.of(3).finding(slowFollower))
+                .toString()
+                .contains("move-leader"));
+    }
+
     @Test
     void diagnose_lostWrites_suggestsAcceptCommand() {
         FindingView cause = cause(assertFindings(
@@ -173,7 +207,7 @@ final class DiagnosisTest {
     @Test
     void diagnose_rollbackPanic_recommendsRecovery() {
         FindingView cause = assertRecoverable(
-                List.of(ROLLED_BACK, SLOW_DISK),
+                List.of(ROLLED_BACK),
                 crashLooping(3, 2)
                         .walEndingAt(ROLLED_BACK_INDEX)
                         .withLog(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
@@ -188,7 +222,7 @@ final class DiagnosisTest {
     void diagnose_rollbackPanicButCompleteWal_isRuledOut() {
         EvidenceFixture fixture = crashLooping(3, 2).walEndingAt(16_152_654).withLog(ROLLED_BACK_LINE);
 
-        assertRuledOut(List.of(ROLLED_BACK), "ends at index 16152654", assertFindings(List.of(UNKNOWN_ERROR), fixture));
+        assertFindings(List.of(UNKNOWN_ERROR), fixture);
     }
 
     /** etcd logs nothing if systemd cannot set up its process, so the diagnosis relies on the exit status. */
@@ -227,7 +261,6 @@ final class DiagnosisTest {
                 assertFindings(List.of(), healthy().withLog(SLOW_LINE, BOOTSTRAPPED_LINE, TIMED_OUT_LINE));
 
         assertTrue(diagnosis.healthy());
-        assertRuledOut(List.of(WIPED, NO_QUORUM, SLOW_DISK), "serves linearizable reads", diagnosis);
     }
 
     @Test
@@ -247,7 +280,6 @@ final class DiagnosisTest {
 
         DiagnosisReport diagnosis =
                 assertFindings(List.of(CHANGED_SINCE_EXIT), crashLooping(3, 2).withLog(WIPED_LINE));
-        assertRuledOut(List.of(WIPED), "snapshot at index 100", diagnosis);
         assertFalse(diagnosis.healthy());
     }
 
@@ -561,7 +593,7 @@ final class DiagnosisTest {
     void diagnose_panicWithMissingOrWrongData_isNotRollback() {
         EvidenceFixture emptyDisk =
                 crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).withLog(ROLLED_BACK_LINE);
-        assertRuledOut(List.of(ROLLED_BACK), "is empty", assertFindings(List.of(WIPED), emptyDisk));
+        assertFindings(List.of(WIPED), emptyDisk);
 
         String mismatchLine = "2026-11-27 00:57:49.172878 E | rafthttp: streaming request ignored (ID mismatch got"
                 + " e60c2dacf6237ebd want 49518cbdcf640e60)";
@@ -586,16 +618,9 @@ final class DiagnosisTest {
                 List.of(REMOVED),
                 crashLooping(3, 0).cluster(cluster -> cluster.removed(1)).withLog(REMOVED_LINE));
         assertRecoverable(List.of(REMOVED), crashLooping(3, 0).cluster(cluster -> cluster.removed(1)));
-        assertRuledOut(
-                List.of(REMOVED),
-                "is in the current member list",
-                assertFindings(
-                        List.of(),
-                        crashLooping(3, 0).withLog(REMOVED_LINE, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
-        assertRuledOut(
-                List.of(REMOVED),
-                "is in the current member list",
-                assertFindings(List.of(), crashLooping(3, 0).withLog(REMOVED_LINE)));
+        assertFindings(
+                List.of(), crashLooping(3, 0).withLog(REMOVED_LINE, "{\"level\":\"info\",\"msg\":\"removed member\"}"));
+        assertFindings(List.of(), crashLooping(3, 0).withLog(REMOVED_LINE));
         assertFindings(
                 List.of(REMOVED),
                 RecoveryAdvice.OPERATOR_DECISION,
@@ -629,10 +654,7 @@ final class DiagnosisTest {
                         .disk(diskWithoutData(DirectoryState.NOT_EMPTY))
                         .withLog(BOOTSTRAPPED_LINE));
         // The volume has been mounted since the line was logged.
-        assertRuledOut(
-                List.of(WIPED),
-                "snapshot at index 100",
-                assertFindings(List.of(CHANGED_SINCE_EXIT), crashLooping(3, 1).withLog(BOOTSTRAPPED_LINE)));
+        assertFindings(List.of(CHANGED_SINCE_EXIT), crashLooping(3, 1).withLog(BOOTSTRAPPED_LINE));
     }
 
     @Test
@@ -693,10 +715,7 @@ final class DiagnosisTest {
         assertFindings(
                 List.of(NO_SPACE),
                 healthy().cluster(ClusterFixture::alarmsUnavailable).withLog(line));
-        assertRuledOut(
-                List.of(NO_SPACE),
-                "The NOSPACE alarm is not active.",
-                assertFindings(List.of(), healthy().withLog(line)));
+        assertFindings(List.of(), healthy().withLog(line));
         FindingView corruptAlarm =
                 cause(assertFindings(List.of(CORRUPT), healthy().cluster(cluster -> cluster.alarm(0, "CORRUPT"))));
         assertTrue(corruptAlarm.reasons().toString().contains("does not report which member"), corruptAlarm::toString);
@@ -825,14 +844,6 @@ final class DiagnosisTest {
 
     private static FindingView assertRecoverable(List<DiagnosisId> ids, EvidenceFixture fixture) {
         return assertFindings(ids, RecoveryAdvice.RECOMMENDED, fixture);
-    }
-
-    private static void assertRuledOut(List<DiagnosisId> ids, String expectedReason, DiagnosisReport diagnosis) {
-        assertEquals(
-                wireNames(ids),
-                diagnosis.ruledOut().stream().map(RuledOutView::id).toList());
-        String reason = diagnosis.ruledOut().get(0).reason();
-        assertTrue(reason.contains(expectedReason), reason);
     }
 
     private static List<String> wireNames(List<DiagnosisId> ids) {

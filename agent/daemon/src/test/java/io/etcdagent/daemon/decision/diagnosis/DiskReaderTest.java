@@ -373,28 +373,6 @@ final class DiskReaderTest {
                 diagnose(failedAt(beforeChange), Map.of(), unit(List.of(), "panic: page 17 already freed")));
     }
 
-    @Test
-    void diagnose_certificateReplaced_ignoresOlderError(@TempDir Path etc) throws IOException {
-        Path certificate = Files.createFile(etc.resolve("peer.pem"));
-        Instant changedAt =
-                FileChange.latest(List.of(certificate)).orElseThrow().time();
-        Map<String, String> settings = Map.of("peer-cert-file", certificate.toString());
-        UnitState runningUnit =
-                new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
-        EvidenceFixture unhealthyPeer = EvidenceFixture.down(3, runningUnit)
-                .cluster(cluster -> cluster.reachable(1).readFails(3));
-        String error = "certificate has expired or is not yet valid";
-
-        assertFinding(
-                DiagnosisId.CERTIFICATE_EXPIRED,
-                "",
-                diagnose(unhealthyPeer, settings, unit(List.of(), logLine("warn", changedAt.plusSeconds(60), error))));
-        assertEquals(
-                List.of(),
-                diagnose(unhealthyPeer, settings, unit(List.of(), logLine("warn", changedAt.minusSeconds(60), error)))
-                        .findings());
-    }
-
     private DiskEvidence readWal(DiskReader reader) {
         return reader.read(member(directory), true, false);
     }

@@ -6,13 +6,18 @@ import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.PeerDialer;
 import io.etcdagent.daemon.observation.cluster.TestObserver;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.datadir.wal.LockTable;
@@ -27,6 +32,8 @@ import java.time.Clock;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 
 /**
  * A real three-member cluster with one {@link FaultyMember} and the agent components that diagnose it. Between
@@ -62,7 +69,10 @@ final class FaultyCluster implements AutoCloseable {
         this.faultyMember = new FaultyMember(member, directory);
         this.observer = TestObserver.forMember(member, connections, faultyMember.stateDirectory());
         // The agent must observe its member once before the fault.
-        observeCluster();
+        Await.until(
+                "the member is known",
+                TIMEOUT,
+                () -> observeCluster().localMember().isPresent());
         member.stop();
         faultyMember.start();
         faultyMember.awaitHealthy();
@@ -207,11 +217,27 @@ final class FaultyCluster implements AutoCloseable {
     }
 
     private HealthObservation observe() {
+        Optional<UnitState> unit = Optional.of(faultyMember.unitState());
         return new HealthObservation(
-                observeCluster(),
-                Optional.of(faultyMember.unitState()),
+                probeConnections(observeCluster(), unit),
+                unit,
                 Optional.empty(),
                 Clock.systemUTC().instant());
+    }
+
+    private ClusterView probeConnections(ClusterView view, Optional<UnitState> unit) {
+        ExecutorService executor = Executors.newCachedThreadPool();
+        try {
+            Optional<LocalMember> settings = discoverMember();
+            PeerDialer dialer = new PeerDialer(() -> settings, new Network(), new SystemTime());
+            return new ConnectionProbe(connections, Optional.empty(), dialer, executor, new SystemTime())
+                    .apply(view, unit, true);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new AssertionError("interrupted", e);
+        } finally {
+            executor.shutdownNow();
+        }
     }
 
     private ClusterView observeCluster() {

@@ -95,7 +95,6 @@ final class ForgedLogTest {
 
         assertEquals(1, report.findings().size(), report::toString);
         assertEquals(REAL_EXIT, report.findings().get(0).evidence());
-        assertEquals(List.of(), report.ruledOut());
     }
 
     /** The text logger of etcd 3.3 and 3.4 does not escape a newline in a user name. */

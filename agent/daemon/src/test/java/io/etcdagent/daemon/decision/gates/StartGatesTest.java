@@ -206,7 +206,10 @@ class StartGatesTest extends AbstractGatesTest {
                 .servedBy(id(9), OTHER_CLUSTER)
                 .alarm(1, "CORRUPT")
                 .settle(Duration.ofSeconds(2));
-        assertEquals(soft, GateId.findAll(GateId.overridableNames(OperationKind.START)));
+        // The operation checks that gate once these have passed.
+        assertEquals(
+                Set.of(GateId.NO_ALARM, GateId.SETTLED, GateId.PEER_CONNECTIVITY),
+                GateId.findAll(GateId.overridableNames(OperationKind.START)));
         assertOverridden(soft, allFailing, Set.of());
     }
 

@@ -29,7 +29,7 @@ class StopGatesTest extends AbstractGatesTest {
 
     /** The gates that fail if the local member cannot be identified. */
     private static final String MEMBER_GATES = "cluster-reachable all-members-started others-healthy quorum-after-stop"
-            + " no-learner-joining one-leader caught-up stable-quorum same-member";
+            + " no-learner-joining one-leader caught-up same-member";
 
     private static final String UNHEALTHY_GATES = "others-healthy quorum-after-stop";
     private static final String UNREACHABLE_GATES = UNHEALTHY_GATES + " caught-up";
@@ -37,9 +37,8 @@ class StopGatesTest extends AbstractGatesTest {
     private static final Duration TEN_SECONDS = Duration.ofSeconds(10);
 
     StopGatesTest() {
-        super(
-                "unit-state cluster-reachable all-members-started others-healthy quorum-after-stop no-alarm"
-                        + " no-learner-joining one-leader caught-up stable-quorum no-other-disruption lock-available same-member");
+        super("unit-state cluster-reachable all-members-started others-healthy quorum-after-stop no-alarm"
+                + " no-learner-joining one-leader caught-up no-other-disruption lock-available same-member");
     }
 
     private static ClusterFixture threeMembers() {
@@ -159,9 +158,6 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(oneOfFiveDown, "one of five down", "others-healthy caught-up"),
                 failing(ClusterFixture.of(5).unreachable(2).unreachable(3), "two of five down", UNREACHABLE_GATES),
                 passing(ClusterFixture.of(4), "four healthy voters"),
-                failing(threeMembers().flapping(3), "quorum depends on a flapping voter", "stable-quorum"),
-                passing(threeMembers().flapping(1), "local member flapping"),
-                passing(ClusterFixture.of(5).flapping(3), "one of five flapping"),
                 failing(ClusterFixture.of(4).unreachable(2), "one of four down", UNREACHABLE_GATES),
                 failing(
                         threeMembers().unreachable(2).learner(4).learner(5),
@@ -268,12 +264,11 @@ class StopGatesTest extends AbstractGatesTest {
 
     @Test
     void check_allOverridden_onlySoftGatesPass() {
-        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.NO_LEARNER_JOINING, GateId.CAUGHT_UP, GateId.STABLE_QUORUM);
+        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.NO_LEARNER_JOINING, GateId.CAUGHT_UP);
         ClusterFixture allFailing = ClusterFixture.of(1)
                 .unit(Optional.empty())
                 .unstarted(2, true)
                 .unstarted(3, false)
-                .flapping(3)
                 .alarm(1, "NOSPACE")
                 .listAge(TEN_SECONDS)
                 .expectedMember(Optional.of(id(2)))

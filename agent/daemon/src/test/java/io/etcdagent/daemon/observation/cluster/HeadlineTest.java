@@ -17,7 +17,6 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -59,10 +58,9 @@ class HeadlineTest {
     @ParameterizedTest
     @MethodSource("lowerPriorityFindings")
     void headline_peerTlsFailure_ranksThird(ClusterFixture fixture) {
-        ClusterView view = fixture.cluster();
-        view = view.withNewConnections(view.observations(), Map.of(member(3, "m3", false), TlsFailure.STALE_CA));
+        ClusterView view = fixture.peerFails(Symptom.CA_NOT_RELOADED, 3).cluster();
 
-        assertHeadline(TlsAdvice.forPeers(view).orElseThrow().cause(), view);
+        assertHeadline(view.findings().get(0).describeWithSource(view), view);
     }
 
     @Test
@@ -88,15 +86,13 @@ class HeadlineTest {
     }
 
     @Test
-    void tlsAdvice_mixedCas_doesNotAdviseRestart() {
+    void findings_mixedCas_doesNotAdviseRestart() {
         ClusterView view = ClusterFixture.of(3)
                 .tlsFails(1, TlsFailure.STALE_CA)
                 .tlsFails(2, TlsFailure.SERVER_UNTRUSTED)
                 .cluster();
 
-        assertEquals(
-                TlsFailure.SERVER_UNTRUSTED,
-                TlsAdvice.forClients(view).orElseThrow().failure());
+        assertEquals(Symptom.CERTIFICATE_AUTHORITY, view.findings().get(0).symptom());
     }
 
     private static void assertHeadline(String expected, ClusterView view) {

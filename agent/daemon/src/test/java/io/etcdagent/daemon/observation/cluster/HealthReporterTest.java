@@ -68,7 +68,7 @@ class HealthReporterTest {
         ClusterFixture onlyLearnerResponding = ClusterFixture.of(1).readFails(1).learner(2);
         return Stream.of(
                 degraded(threeMembers().unreachable(2), M2 + " is unreachable: refused."),
-                degraded(threeMembers().flapping(3), M3 + " is flapping"),
+                degraded(threeMembers().flapping(3), "m3 keeps losing contact"),
                 degraded(threeMembers().flapping(3), "ETCD_PRE_VOTE=true"),
                 degraded(threeMembers().absent(3), "etcd-agentctl remove 8000000000000003"),
                 degraded(ClusterFixture.of(2).voter(3, "m2").absent(3), "--replace 8000000000000003"),

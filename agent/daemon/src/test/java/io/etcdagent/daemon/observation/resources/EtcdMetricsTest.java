@@ -12,6 +12,7 @@ import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalDouble;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -56,7 +57,8 @@ class EtcdMetricsTest {
                         1,
                         OptionalDouble.of(2_147_483_648.0),
                         OptionalDouble.of(1234),
-                        false),
+                        false,
+                        new EtcdMetrics.Load(7, 0, 0, Map.of())),
                 parse(PAGE, 5));
     }
 
@@ -115,7 +117,7 @@ class EtcdMetricsTest {
     private static EtcdMetrics parse(String page, long timestampNanos) throws IOException {
         LineTail samples = new LineTail(100, EtcdMetrics.SAMPLE.asMatchPredicate());
         samples.readAvailable(new ByteArrayInputStream(page.getBytes(StandardCharsets.UTF_8)));
-        return EtcdMetrics.parse(samples.lines(), timestampNanos);
+        return EtcdMetrics.parse(samples.lines(), timestampNanos, member -> true);
     }
 
     private static Histogram histogram(long upTo1, long upTo2, long upTo4, long count) {

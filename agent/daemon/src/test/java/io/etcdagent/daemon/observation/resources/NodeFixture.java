@@ -213,7 +213,15 @@ final class NodeFixture {
 
     private static EtcdMetrics metrics(Duration timestamp, Histogram fsyncs, Histogram commits, double leaderChanges) {
         OptionalDouble absent = OptionalDouble.empty();
-        return new EtcdMetrics(timestamp.toNanos(), fsyncs, commits, leaderChanges, absent, absent, false);
+        return new EtcdMetrics(
+                timestamp.toNanos(),
+                fsyncs,
+                commits,
+                leaderChanges,
+                absent,
+                absent,
+                false,
+                new EtcdMetrics.Load(0, 0, 0, Map.of()));
     }
 
     private static Histogram histogram(long fast, long slow) {

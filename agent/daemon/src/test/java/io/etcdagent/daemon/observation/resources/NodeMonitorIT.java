@@ -218,6 +218,7 @@ class NodeMonitorIT {
                 new EtcdHttp(Optional.empty(), System::nanoTime),
                 () -> Observations.clusterView(1, Observations.voter(1, 9)),
                 etcdPid,
+                () -> 0,
                 Map.of(),
                 NodeMonitor.INTERVAL,
                 new SystemTime());

@@ -1,15 +1,14 @@
-package io.etcdagent.daemon.operation.replace;
+package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.etcd.client.ClientTls;
-import io.etcdagent.daemon.etcd.client.EtcdHttp;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.PeerListener;
-import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.PeerDialer;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
@@ -17,29 +16,28 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /** Tests the connections between this host and its future peers, using etcd's peer addresses and certificates. */
 public final class PeerCheck {
-
-    private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(3);
 
     /** Members dial a new learner every 100 ms. The timeout also allows for a dial that times out after 5 s. */
     private static final Duration INBOUND_TIMEOUT = Duration.ofSeconds(12);
 
     private static final URI DEFAULT_LISTEN_URL = URI.create("http://localhost:2380");
 
-    private final Optional<LocalMember> member;
+    private final Supplier<Optional<LocalMember>> settings;
     private final Network network;
     private final Time time;
 
     /**
      * Creates an instance without performing any I/O.
      *
-     * @param member etcd's settings, or empty if they are unavailable
+     * @param settings reads the settings of the running etcd or else of its next start; empty if they are unavailable
      */
-    public PeerCheck(Optional<LocalMember> member, Network network, Time time) {
-        this.member = member;
+    public PeerCheck(Supplier<Optional<LocalMember>> settings, Network network, Time time) {
+        this.settings = settings;
         this.network = network;
         this.time = time;
     }
@@ -52,7 +50,8 @@ public final class PeerCheck {
      * @param etcdDown whether the peer port must be free
      * @return a sentence for each problem
      */
-    List<String> checkOutbound(List<Member> peers, boolean etcdDown) {
+    public List<String> checkOutbound(ClusterView cluster, boolean etcdDown) {
+        Optional<LocalMember> member = settings.get();
         if (member.isEmpty()) {
             return List.of("Cannot determine etcd's settings.");
         }
@@ -64,52 +63,27 @@ public final class PeerCheck {
                 errors.add(e.getMessage() + ".");
             }
         }
-        EtcdHttp http = network.newHttpClient(
-                member.get().peerClientFiles().map(files -> new ClientTls(files, time::nanos)), time::nanos);
-        peers.forEach(peer -> connect(peer, http, member.get()).ifPresent(errors::add));
+        PeerDialer dialer = new PeerDialer(() -> member, network, time);
+        cluster.servingVoters().stream()
+                .flatMap(peer -> dialer.dial(MemberId.NONE, peer).stream())
+                .filter(finding -> finding.is(Symptom.Category.CONNECTION))
+                .forEach(finding -> errors.add(finding.describeWithSource(cluster)));
         return errors;
     }
 
-    private static Optional<String> connect(Member peer, EtcdHttp http, LocalMember local) {
-        // With peer-auto-tls or the system's CAs, the agent cannot verify a peer as etcd would.
-        boolean unverifiable = local.peerClientFiles().isEmpty()
-                && (local.settings().isEnabled("peer-auto-tls")
-                        || local.settings().isSet("peer-cert-file"));
-        Optional<String> error = Optional.empty();
-        for (URI url : peer.peerUrls()) {
-            if (unverifiable && isTls(url)) {
-                return Optional.empty();
-            }
-            try {
-                http.probe(url, "/version", CONNECT_TIMEOUT);
-                return Optional.empty();
-            } catch (IOException e) {
-                error = Optional.of("Cannot connect to " + peer.label() + " at " + url + ": " + describe(e) + ".");
-            }
-        }
-        return error;
-    }
-
-    private static String describe(IOException e) {
-        return TlsFailure.of(e)
-                .map(failure -> switch (failure) {
-                    case SERVER_EXPIRED -> "its peer certificate has expired";
-                    case SERVER_UNTRUSTED ->
-                        "its peer certificate is not signed by a CA in this host's peer-trusted-ca-file";
-                    case CLIENT_REJECTED, STALE_CA -> "it rejects this host's peer certificate";
-                    case SERVER_INVALID, NOT_TLS -> String.valueOf(e.getMessage());
-                })
-                .orElse(String.valueOf(e.getMessage()));
-    }
-
     /**
-     * Waits until each peer has connected to this host and accepted its certificate. The learner must have been added,
+     * Waits until each peer has connected to this host and accepted its certificate. The member must be listed,
      * and etcd must be stopped.
      *
      * @return the problem, or empty if there is none
      */
-    Optional<String> checkInbound(List<Member> peers, OperationRun run) throws InterruptedException {
-        LocalMember local = member.orElseThrow();
+    public Optional<String> checkInbound(List<Member> peers, OperationRun run) throws InterruptedException {
+        // A wrapper may give etcd addresses that this host does not have.
+        LocalMember local =
+                settings.get().filter(member -> !member.settings().hasWrapper()).orElse(null);
+        if (local == null || peers.isEmpty()) {
+            return Optional.empty();
+        }
         Optional<PeerListener.Identity> identity = local.settings()
                 .path("peer-cert-file")
                 .flatMap(certificate -> local.settings()

@@ -1,0 +1,197 @@
+package io.etcdagent.daemon.decision.advice;
+
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.resources.HealthChecks;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** Spells the remedy for a {@link Finding}. Every command comes from here, never from the agent that reported it. */
+public final class FindingSteps {
+
+    private final Finding finding;
+    private final ClusterView cluster;
+    private final ManualCommands commands;
+    private final Optional<LocalMember> config;
+
+    private FindingSteps(Finding finding, ClusterView cluster, ManualCommands commands, Optional<LocalMember> config) {
+        this.finding = finding;
+        this.cluster = cluster;
+        this.commands = commands;
+        this.config = config;
+    }
+
+    /**
+     * Returns the steps, most useful first.
+     *
+     * @param config etcd's settings on this host, if they are readable
+     */
+    public static List<NextStep> of(
+            Finding finding, ClusterView cluster, ManualCommands commands, Optional<LocalMember> config) {
+        return new FindingSteps(finding, cluster, commands, config).steps();
+    }
+
+    /** Returns the step of an action that another host can recommend, because its command has no arguments. */
+    public static Optional<NextStep> of(RepairAction action) {
+        return switch (action) {
+            case START -> Optional.of(Steps.START);
+            case RECOVER -> Optional.of(Steps.RECOVER);
+            case STOP ->
+                Optional.of(new NextStep(Steps.RECOVER.purpose(), "etcd-agentctl stop && " + Steps.RECOVER.command()));
+            default -> Optional.empty();
+        };
+    }
+
+    private List<NextStep> steps() {
+        String unit = ShellWords.quote(commands.unit());
+        return switch (finding.symptom()) {
+            case DOWN ->
+                List.of(there(of(finding.action()).orElse(NextStep.diagnose().withPurpose("To see the fix"))));
+            case FROZEN -> List.of(there("To resume it", "systemctl kill -s CONT " + unit));
+            case DISK_HUNG ->
+                List.of(there("etcd resumes when its disk does. To see the kernel's errors", "dmesg -T | tail -50"));
+            case CERTIFICATE_EXPIRED -> List.of(fixFiles("Check the clocks, then renew the certificate"));
+            case CERTIFICATE_NAMES ->
+                List.of(fixFiles("Install a certificate that was issued for the member's address"));
+            case CERTIFICATE_AUTHORITY, CERTIFICATE_REJECTED ->
+                List.of(
+                        fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
+                        NextStep.manual(HealthChecks.CA_ROTATION_GUIDE).optional());
+            case CA_NOT_RELOADED ->
+                List.of(
+                        NextStep.manual(
+                                "Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE),
+                        new NextStep(
+                                        "If a short outage is acceptable, run on all hosts at once",
+                                        "systemctl restart " + unit)
+                                .optional());
+            case NOT_TLS -> List.of(there("To compare the listen and advertise URLs", "etcd-agent --check-config"));
+            case HOST_NOT_FOUND ->
+                List.of(at(
+                        List.of(finding.member()),
+                        new NextStep("Correct DNS or /etc/hosts. To test the result", "getent hosts " + peerHosts())));
+            case UNREACHABLE, REFUSED, NO_RESPONSE -> openPort();
+            case ETCD_CANNOT_CONNECT ->
+                List.of(
+                        there("To look for HTTPS_PROXY, HTTP_PROXY and IPAddressDeny=", commands.settings()),
+                        there("Once they are corrected", "etcd-agentctl restart")
+                                .optional());
+            case CRASHING, CRASHED ->
+                List.of(there(
+                        finding.detail().equals("oom-kill")
+                                ? "Raise MemoryMax= or add memory. To see the exits"
+                                : "To see why it exited",
+                        "journalctl -u " + unit + " -b -g 'exited|killed|result|panic|fatal'"));
+            case SLOW_DISK -> moveLeaderAnd(there("To see what else uses the disk", "iostat -x 5 3; pidstat -d 5 3"));
+            case CPU_STARVED ->
+                moveLeaderAnd(there(
+                        "To see what else uses the CPUs, and etcd's limit",
+                        "top -b -n 1 | head -15; systemctl show -p CPUQuotaPerSecUSec " + unit));
+            case OVERLOADED ->
+                List.of(there("To see the expensive requests", "journalctl -u " + unit + " -n 20 -g 'took too long'"));
+            case SLOW_NETWORK ->
+                moveLeaderAnd(at(
+                        List.of(finding.member()),
+                        new NextStep(
+                                "Repair the link, or raise heartbeat-interval and election-timeout. To measure it",
+                                "for host in " + peerHosts() + "; do ping -c 5 $host; done")));
+            case FLAPPING ->
+                List.of(NextStep.manual("Check the network link and the load of " + names(List.of(finding.member()))
+                        + ". Before etcd 3.5, ETCD_PRE_VOTE=true keeps such a member from forcing elections"));
+            case ELECTIONS ->
+                List.of(NextStep.manual("Check the network, and that election-timeout is ten round trips or more"));
+            case MEMORY ->
+                List.of(there("Raise the limit or reduce the load. To see the limit", "systemctl status " + unit));
+            case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
+                finding.isReported() ? List.of(there("To see the fix", "etcd-agentctl health")) : List.of();
+        };
+    }
+
+    private NextStep fixFiles(String fix) {
+        return there(fix + "; etcd needs no restart. To list the files", "etcd-agent --check-config");
+    }
+
+    private List<NextStep> openPort() {
+        String cause = switch (finding.symptom()) {
+            case REFUSED -> ", and check that etcd listens there";
+            case NO_RESPONSE -> ", and check the MTU";
+            default -> "";
+        };
+        List<MemberId> ends = Stream.concat(Stream.of(finding.member()), finding.peers().stream())
+                .distinct()
+                .toList();
+        return List.of(
+                NextStep.manual("Allow TCP port " + finding.value() + " in the firewalls of " + names(ends) + cause),
+                at(ends, new NextStep("To list the rules and listeners", "nft list ruleset; iptables-save; ss -ltn"))
+                        .optional());
+    }
+
+    /** Every write waits for the leader, but only for the faster half of the followers. */
+    private List<NextStep> moveLeaderAnd(NextStep step) {
+        // etcdctl needs the leader's endpoint, even if that member is too slow to count as serving.
+        List<URI> leader = cluster.observations().stream()
+                .filter(member -> member.isLeader()
+                        && finding.suspects(cluster).contains(member.member().id()))
+                .flatMap(member -> member.endpoint().stream())
+                .toList();
+        return cluster.statusByMember().keySet().stream()
+                .filter(member -> !leader.isEmpty()
+                        && !member.learner()
+                        && cluster.findingsAbout(member).isEmpty())
+                .filter(member -> !cluster.rolledBackMembers().containsKey(member.id()))
+                .min(Comparator.comparing(member -> !cluster.isServing(member)))
+                .map(voter -> List.of(
+                        new NextStep(
+                                "To speed up writes, make " + names(List.of(voter.id())) + " the leader",
+                                EtcdctlCommand.of(leader, config) + " --command-timeout=30s move-leader "
+                                        + voter.id().hex()),
+                        step))
+                .orElse(List.of(step));
+    }
+
+    private NextStep there(String purpose, String command) {
+        return there(new NextStep(purpose, command));
+    }
+
+    private NextStep there(NextStep step) {
+        return at(finding.suspects(cluster), step);
+    }
+
+    private NextStep at(List<MemberId> ids, NextStep step) {
+        List<String> hosts = hosts(ids);
+        return hosts.isEmpty() || ids.equals(cluster.localId().stream().toList()) ? step : step.on(hosts);
+    }
+
+    private List<String> hosts(List<MemberId> ids) {
+        return ids.stream()
+                .flatMap(id -> cluster.find(id).stream())
+                .map(Member::hostName)
+                .sorted()
+                .toList();
+    }
+
+    private String names(List<MemberId> ids) {
+        return hosts(ids).stream().map(NextStep::sanitizeName).collect(Collectors.joining(", "));
+    }
+
+    private String peerHosts() {
+        return finding.peers().stream()
+                .flatMap(id -> cluster.find(id).stream())
+                .flatMap(member -> member.peerUrls().stream())
+                .map(url -> ShellWords.quote(UrlHost.of(url)))
+                .collect(Collectors.joining(" "));
+    }
+}

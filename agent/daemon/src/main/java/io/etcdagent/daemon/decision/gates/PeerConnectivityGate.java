@@ -1,0 +1,62 @@
+package io.etcdagent.daemon.decision.gates;
+
+import static io.etcdagent.daemon.decision.gates.GateResult.fail;
+import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Predicate;
+
+/**
+ * Checks that the local member can make new connections to its peers, because a stop closes the established ones. Only
+ * this agent's own measurements count. A slow disk or a fault of the member's own listener does not, since a restart
+ * may cure it. The gate is soft, because etcd's network can differ from the agent's.
+ */
+public final class PeerConnectivityGate {
+
+    private PeerConnectivityGate() {}
+
+    public static GateView check(ClusterView cluster, Set<GateId> overrides) {
+        return beforeStop(cluster, finding -> true).toView(GateId.PEER_CONNECTIVITY, false, overrides);
+    }
+
+    /** Passes unless a selected connection fails, or the quorum would depend on a member that keeps losing contact. */
+    static GateResult beforeStop(ClusterView cluster, Predicate<Finding> selection) {
+        Optional<Finding> failure = cluster.findings().stream()
+                .filter(Finding::isOutboundFailure)
+                .filter(selection)
+                .findFirst();
+        if (failure.isPresent()) {
+            return fail(failure.get().describeWithSource(cluster) + " This member might not rejoin after a stop.");
+        }
+        List<Member> others = cluster.members().map(MemberList::voters).orElse(List.of()).stream()
+                .filter(voter -> !cluster.localId().equals(Optional.of(voter.id())))
+                .toList();
+        List<Member> flapping = others.stream().filter(cluster::isFlapping).toList();
+        return flapping.isEmpty()
+                        || others.size() - flapping.size()
+                                >= cluster.members().orElseThrow().quorum()
+                ? pass("No new connection to a running peer has failed.")
+                : fail("The quorum would depend on " + Member.labels(flapping)
+                        + ", which keeps losing contact with the cluster.");
+    }
+
+    /** A member serves as long as either side can connect, so serving does not prove that its peer port works. */
+    public static GateView afterStart(ClusterView cluster, Set<GateId> overrides) {
+        return cluster.localMember().stream()
+                .flatMap(local -> cluster.findingsAbout(local).stream())
+                .filter(Finding::isLocalPeerFailure)
+                .findFirst()
+                .map(finding -> fail(finding.describeWithSource(cluster), NextStep.diagnose()))
+                .orElseGet(() -> pass("No new peer connection of this member has failed."))
+                .toView(GateId.PEER_CONNECTIVITY, false, overrides);
+    }
+}

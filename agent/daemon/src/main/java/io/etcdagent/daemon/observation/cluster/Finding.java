@@ -1,0 +1,203 @@
+package io.etcdagent.daemon.observation.cluster;
+
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.RepairAction;
+import java.time.Duration;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * A symptom of one member. It holds no free text, so that it can be read from etcd and shown next to a command.
+ *
+ * @param member the affected member; for a connection, the one from whose host it was made
+ * @param peers the members at the other end of the connections, which can include {@code member}
+ * @param value the measurement that the symptom's description names
+ * @param detail a {@link DiagnosisId} or one of systemd's results. It is looked up, and never shown as it is
+ * @param action the next action on the member's host, if that needs no judgment
+ */
+public record Finding(
+        Symptom symptom,
+        MemberId member,
+        List<MemberId> peers,
+        long value,
+        String detail,
+        RepairAction action,
+        Source source) {
+
+    private static final Pattern PLACEHOLDER = Pattern.compile("[{](\\w+)[}]");
+
+    /**
+     * Where a finding comes from.
+     *
+     * @param age the time since the member's agent published it; empty if this agent has made the finding
+     * @param clientPort whether it is about this agent's own connections as a client
+     */
+    public record Source(Optional<Duration> age, boolean clientPort) {
+        public static final Source LOCAL = new Source(Optional.empty(), false);
+        static final Source CLIENT = new Source(Optional.empty(), true);
+    }
+
+    public static Finding of(Symptom symptom, MemberId member, List<MemberId> peers, long value) {
+        return new Finding(symptom, member, peers, value, "", RepairAction.NONE, Source.LOCAL);
+    }
+
+    public static Finding of(Symptom symptom, MemberId member, long value) {
+        return of(symptom, member, List.of(), value);
+    }
+
+    public Finding withDetail(String newDetail, RepairAction newAction) {
+        return new Finding(symptom, member, peers, value, newDetail, newAction, source);
+    }
+
+    public Finding from(Source newSource) {
+        return new Finding(symptom, member, peers, value, detail, action, newSource);
+    }
+
+    /** Combines the findings that differ only in their peers, and keeps the largest value. */
+    static List<Finding> merge(Stream<Finding> findings) {
+        Map<Symptom, Finding> merged = new EnumMap<>(Symptom.class);
+        findings.forEach(finding -> merged.merge(
+                finding.symptom,
+                finding,
+                (first, next) -> of(
+                                first.symptom,
+                                first.member,
+                                Stream.concat(first.peers.stream(), next.peers.stream())
+                                        .toList(),
+                                Math.max(first.value, next.value))
+                        .from(first.source)));
+        return List.copyOf(merged.values());
+    }
+
+    public boolean is(Symptom.Category category) {
+        return symptom.category() == category;
+    }
+
+    /** Returns whether another agent has published this finding. */
+    public boolean isReported() {
+        return source.age().isPresent();
+    }
+
+    /** Returns whether this host has failed to connect to a peer port, which may be its own. */
+    public boolean isLocalPeerFailure() {
+        return is(Symptom.Category.CONNECTION) && source.equals(Source.LOCAL);
+    }
+
+    /** Returns whether this host has failed to connect to the peer port of another member. */
+    public boolean isOutboundFailure() {
+        return isLocalPeerFailure() && !peers.equals(List.of(member));
+    }
+
+    public DiagnosisId id() {
+        return Stream.of(DiagnosisId.values())
+                .filter(id -> symptom == Symptom.DOWN && id.wireName().equals(detail))
+                .findFirst()
+                .orElse(symptom.diagnosis());
+    }
+
+    /** Returns the members at whose end the fault most likely is. A host that reaches nobody is the one to blame. */
+    public List<MemberId> suspects(ClusterView view) {
+        long others = peers.stream().filter(peer -> !peer.equals(member)).count();
+        boolean affectsAll = others > 1 && others == view.observations().size() - 1;
+        return switch (symptom) {
+            case CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, CA_NOT_RELOADED, NOT_TLS -> peers;
+            case CERTIFICATE_REJECTED, ETCD_CANNOT_CONNECT -> List.of(member);
+            case ELECTIONS -> List.of();
+            default -> peers.isEmpty() || affectsAll ? List.of(member) : peers;
+        };
+    }
+
+    /**
+     * Returns whether this is a likely cause if the member is unhealthy. A lack of resources is, but not if the whole host
+     * has stopped responding since.
+     */
+    public boolean explainsOutageOf(Member other, ClusterView view) {
+        if (!member.equals(other.id()) && !suspects(view).contains(other.id())) {
+            return false;
+        }
+        return switch (symptom) {
+            case FLAPPING, ELECTIONS, CRASHED, CERTIFICATE_EXPIRY -> false;
+            case CRASHING -> true;
+            default -> is(Symptom.Category.FAULT) || view.liveness(other) == Liveness.ALIVE;
+        };
+    }
+
+    /** Returns the finding as a sentence without a final period. */
+    public String describe(ClusterView view) {
+        Map<String, String> values = Map.of(
+                "member", name(member, view),
+                "peers", peers.stream().map(peer -> name(peer, view)).sorted().collect(Collectors.joining(", ")),
+                "value", Long.toString(value),
+                "state", view.find(member).filter(view::isServing).isPresent() ? "unhealthy" : "down",
+                "cause", describeCause(),
+                "exit", describeExit());
+        return PLACEHOLDER
+                .matcher(symptom.template())
+                .replaceAll(match -> Matcher.quoteReplacement(values.getOrDefault(match.group(1), "")));
+    }
+
+    /** Like {@link #describe}, but as a complete sentence that includes the source. */
+    public String describeWithSource(ClusterView view) {
+        return describe(view)
+                + source.age()
+                        .map(age -> " (reported by " + name(member, view) + ", " + format(age) + " ago)")
+                        .orElse("")
+                + ".";
+    }
+
+    static String format(Duration duration) {
+        if (duration.toMinutes() < 2) {
+            return duration.toSeconds() + " s";
+        }
+        return duration.toHours() < 2 ? duration.toMinutes() + " min" : duration.toHours() + " h";
+    }
+
+    private static String name(MemberId id, ClusterView view) {
+        return view.find(id).map(Member::hostName).orElse("this host");
+    }
+
+    private String describeCause() {
+        return switch (id()) {
+            case ROLLED_BACK -> "its data was rolled back";
+            case WIPED -> "its data is missing";
+            case VOLUME_NOT_MOUNTED -> "its volume is not mounted";
+            case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING -> "its WAL is damaged";
+            case DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT -> "its database file is damaged";
+            case STRAY_MEMBER, CLUSTER_ID_MISMATCH -> "it is in another cluster";
+            case DATA_UNREADABLE -> "etcd may not access its files";
+            case DISK_FULL -> "its disk is full";
+            case DISK_FAILING -> "its disk is failing";
+            case STOPPED, CHANGED_SINCE_EXIT -> "etcd is stopped";
+            case KILLED -> "etcd was killed";
+            case UNIT_MASKED -> "its unit is masked";
+            case UNIT_UNUSABLE, UNIT_SETUP_FAILED -> "systemd cannot run etcd";
+            case PORT_IN_USE -> "its port is in use";
+            case ADDRESS_NOT_AVAILABLE -> "its address has changed";
+            case TLS_FILES, CERTIFICATE_AND_KEY_SWAPPED -> "etcd cannot load its TLS files";
+            case CERTIFICATE_EXPIRED -> "its certificate has expired";
+            case SETTINGS_REJECTED -> "etcd rejects its settings";
+            case MEMBER_STALLED -> "it does not keep up";
+            default -> "of the failure " + id().wireName();
+        };
+    }
+
+    /** Translates a service result; see $SERVICE_RESULT in systemd.exec(5). */
+    private String describeExit() {
+        return switch (detail) {
+            case "oom-kill" -> "out of memory";
+            case "signal" -> "killed by a signal";
+            case "core-dump" -> "core dump";
+            case "exit-code" -> "error status";
+            case "timeout", "watchdog" -> "timeout";
+            default -> "cause unknown";
+        };
+    }
+}

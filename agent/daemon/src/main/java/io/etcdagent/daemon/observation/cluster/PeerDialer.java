@@ -1,0 +1,152 @@
+package io.etcdagent.daemon.observation.cluster;
+
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.EtcdHttp;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.Network;
+import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.etcd.client.TlsFiles;
+import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.time.Time;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Connects to a peer port as the local etcd would: name resolution, TCP, a full TLS handshake with etcd's peer
+ * certificate, and one request. etcd logs nothing about a connection that succeeds. Thread-safe.
+ */
+public final class PeerDialer {
+
+    static final Duration TIMEOUT = Duration.ofSeconds(2);
+
+    /** etcd's default heartbeat interval, which its documentation wants to be about one round trip. */
+    private static final long DEFAULT_HEARTBEAT_MILLIS = 100;
+
+    private record Client(Optional<TlsFiles> files, Optional<ClientTls> tls, EtcdHttp http) {}
+
+    private final Supplier<Optional<LocalMember>> settings;
+    private final Network network;
+    private final Time time;
+
+    private @Nullable Client client;
+
+    /**
+     * Creates a dialer without performing any I/O.
+     *
+     * @param settings returns etcd's current settings without blocking, or empty if they are unavailable
+     */
+    public PeerDialer(Supplier<Optional<LocalMember>> settings, Network network, Time time) {
+        this.settings = settings;
+        this.network = network;
+        this.time = time;
+    }
+
+    private synchronized Client client() {
+        Optional<TlsFiles> files = settings.get().flatMap(LocalMember::peerClientFiles);
+        if (client == null || !client.files().equals(files)) {
+            Optional<ClientTls> tls = files.map(paths -> new ClientTls(paths, time::nanos));
+            client = new Client(files, tls, network.newHttpClient(tls, time::nanos));
+        }
+        return client;
+    }
+
+    /** Returns a counter that changes with the contents of the peer TLS files. */
+    long generation() {
+        return client().tls().map(ClientTls::generation).orElse(0L);
+    }
+
+    /**
+     * Returns what is wrong with the connection to a member, if anything. One URL that works is enough, because etcd
+     * tries them in turn. Blocks for up to {@link #TIMEOUT} for each URL that does not respond.
+     */
+    public Optional<Finding> dial(MemberId local, Member peer) {
+        Optional<Finding> failure = Optional.empty();
+        for (URI url : peer.peerUrls()) {
+            if (UrlHost.port(url) < 0
+                    || !url.getScheme().startsWith("http")
+                    || (peer.id().equals(local) && !network.isSameForAllHosts(url))) {
+                return Optional.empty();
+            }
+            Optional<Finding> result = dial(local, peer.id(), url);
+            if (result.isPresent()
+                    && result.get().symptom() != Symptom.NO_RESPONSE
+                    && result.get().symptom() != Symptom.UNREACHABLE) {
+                // A member that is stopping also aborts connections, and one lost packet looks like a slow network.
+                result = dial(local, peer.id(), url);
+            }
+            if (result.filter(finding -> finding.is(Symptom.Category.CONNECTION))
+                    .isEmpty()) {
+                return result;
+            }
+            failure = failure.isPresent() ? failure : result;
+        }
+        return failure;
+    }
+
+    private Optional<Finding> dial(MemberId local, MemberId peer, URI url) {
+        try {
+            // With TLS 1.3, a rejected client certificate is reported only after the handshake.
+            long roundTripMillis =
+                    client().http().probe(url, "/version", TIMEOUT).toMillis();
+            return roundTripMillis > maxRoundTripMillis() && !peer.equals(local)
+                    ? Optional.of(Finding.of(Symptom.SLOW_NETWORK, local, List.of(peer), roundTripMillis))
+                    : Optional.empty();
+        } catch (EtcdHttp.ProbeException e) {
+            return classify(e, url).map(symptom -> Finding.of(symptom, local, List.of(peer), UrlHost.port(url)));
+        }
+    }
+
+    /** The default gives 150 ms, the threshold of the upstream alert etcdMemberCommunicationSlow. */
+    private long maxRoundTripMillis() {
+        long heartbeat = setting("heartbeat-interval")
+                .map(SourcedValue::value)
+                .filter(millis -> millis.matches("\\d{1,6}"))
+                .map(Long::parseLong)
+                .orElse(0L);
+        return Math.max(heartbeat, DEFAULT_HEARTBEAT_MILLIS) * 3 / 2;
+    }
+
+    private Optional<Symptom> classify(EtcdHttp.ProbeException error, URI url) {
+        boolean secure = url.getScheme().equals("https");
+        return switch (error.stage()) {
+            case RESOLVE -> Optional.of(Symptom.HOST_NOT_FOUND);
+            case CONNECT -> Optional.of(Symptom.UNREACHABLE);
+            case REFUSED -> Optional.of(Symptom.REFUSED);
+            case TIMEOUT -> Optional.of(Symptom.NO_RESPONSE);
+            case HANDSHAKE, RESPONSE -> secure ? classifyTls(error) : Optional.of(Symptom.REFUSED);
+        };
+    }
+
+    private Optional<Symptom> classifyTls(EtcdHttp.ProbeException error) {
+        // Without etcd's own files, as with peer-auto-tls, a handshake says nothing about etcd's.
+        ClientTls tls = client().tls().filter(files -> files.error().isEmpty()).orElse(null);
+        if (tls == null) {
+            return Optional.empty();
+        }
+        Optional<TlsFailure> failure = TlsFailure.of(error);
+        if (failure.isEmpty() && error.stage() == EtcdHttp.Stage.RESPONSE) {
+            // etcd closes the connection if the certificate lacks the source address (listener_tls.go).
+            return Optional.of(Symptom.CERTIFICATE_REJECTED);
+        }
+        TlsFailure cause = failure.orElse(TlsFailure.CLIENT_REJECTED);
+        if (cause == TlsFailure.SERVER_INVALID && setting("discovery-srv").isPresent()) {
+            // etcd then verifies the domain instead of the host.
+            return Optional.empty();
+        }
+        boolean restrictsNames = setting("peer-cert-allowed-cn")
+                .or(() -> setting("peer-cert-allowed-hostname"))
+                .isPresent();
+        return Optional.of(Symptom.of(restrictsNames ? cause : tls.refine(cause)));
+    }
+
+    private Optional<SourcedValue<String>> setting(String name) {
+        return settings.get().flatMap(member -> member.settings().get(name));
+    }
+}

@@ -1,0 +1,130 @@
+package io.etcdagent.daemon.observation.cluster;
+
+import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.WireEnum;
+
+/**
+ * What an agent can find wrong with a member, most severe first. See {@link Finding} for the placeholders of the
+ * descriptions.
+ */
+public enum Symptom implements WireEnum {
+    /** The member does not serve. The detail is the {@link DiagnosisId} of the cause. */
+    DOWN(Category.FAULT, DiagnosisId.UNKNOWN_ERROR, "{member} is {state} because {cause}"),
+    FROZEN(Category.FAULT, DiagnosisId.PROCESS_FROZEN, "The etcd process of {member} is suspended by a signal"),
+    DISK_HUNG(Category.FAULT, DiagnosisId.DISK_HUNG, "The disk of {member} hangs"),
+
+    // The value is the port. A restart is the remedy for CA_NOT_RELOADED only if no certificate is at fault.
+    CERTIFICATE_EXPIRED(
+            Category.CONNECTION,
+            DiagnosisId.CERTIFICATE_EXPIRED,
+            "The certificate of {peers} on port {value} has expired or is not yet valid"),
+    CERTIFICATE_AUTHORITY(
+            Category.CONNECTION,
+            DiagnosisId.CERTIFICATE_AUTHORITY,
+            "The certificate of {peers} on port {value} is from a CA that {member} does not trust"),
+    CERTIFICATE_NAMES(
+            Category.CONNECTION,
+            DiagnosisId.CERTIFICATE_NAMES,
+            "The certificate of {peers} on port {value} does not cover its address"),
+    CERTIFICATE_REJECTED(
+            Category.CONNECTION,
+            DiagnosisId.TLS_REJECTED,
+            "The certificate of {member} is rejected by {peers} on port {value}"),
+    CA_NOT_RELOADED(
+            Category.CONNECTION,
+            DiagnosisId.CA_NOT_RELOADED,
+            "The running etcd of {peers} has not loaded the CA that {member} uses on port {value}"),
+    NOT_TLS(Category.CONNECTION, DiagnosisId.TLS_REJECTED, "Port {value} of {peers} does not use TLS"),
+    HOST_NOT_FOUND(Category.CONNECTION, DiagnosisId.HOST_NOT_FOUND, "{member} cannot resolve the host name of {peers}"),
+    UNREACHABLE(
+            Category.CONNECTION,
+            DiagnosisId.PEER_UNREACHABLE,
+            "New connections from {member} to port {value} of {peers} do not get through"),
+    REFUSED(
+            Category.CONNECTION,
+            DiagnosisId.PEER_UNREACHABLE,
+            "New connections from {member} to port {value} of {peers} are refused"),
+    NO_RESPONSE(
+            Category.CONNECTION,
+            DiagnosisId.PEER_UNREACHABLE,
+            "New connections from {member} to port {value} of {peers} get no response"),
+
+    /** etcd's own view, whose environment can differ from the agent's. */
+    ETCD_CANNOT_CONNECT(
+            Category.IMPAIRMENT,
+            DiagnosisId.PEER_UNREACHABLE,
+            "etcd on {member} cannot connect to {peers}, although its host can"),
+    /** The detail is systemd's result. */
+    CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
+    SLOW_DISK(Category.IMPAIRMENT, DiagnosisId.SLOW_DISK, "The disk of {member} is slow: a write takes {value} ms"),
+    CPU_STARVED(Category.IMPAIRMENT, DiagnosisId.CPU_STARVED, "etcd on {member} waits for a CPU {value}% of the time"),
+    OVERLOADED(
+            Category.IMPAIRMENT, DiagnosisId.OVERLOADED, "Clients overload {member}: {value} slow requests a minute"),
+    SLOW_NETWORK(
+            Category.IMPAIRMENT,
+            DiagnosisId.SLOW_NETWORK,
+            "The network from {member} to {peers} is slow: a round trip takes {value} ms"),
+    FLAPPING(
+            Category.IMPAIRMENT,
+            DiagnosisId.MEMBER_FLAPPING,
+            "{member} keeps losing contact with the cluster: {value} times in 5 min"),
+    ELECTIONS(
+            Category.IMPAIRMENT,
+            DiagnosisId.FREQUENT_ELECTIONS,
+            "The leadership is unstable: {value} unplanned elections in 5 min"),
+
+    // The last four are the critical health checks of the same name.
+    CRASHED(Category.WARNING, DiagnosisId.CRASHED, "etcd on {member} has recently exited: {exit}"),
+    MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
+    OPEN_FILES(Category.WARNING, DiagnosisId.OPEN_FILES, "etcd on {member} is out of file descriptors"),
+    DISK_FREE(Category.WARNING, DiagnosisId.DISK_FREE, "The disk of {member} is almost full"),
+    PREFLIGHT(Category.WARNING, DiagnosisId.PREFLIGHT, "The data files of {member} are gone, but etcd still runs"),
+    CERTIFICATE_EXPIRY(
+            Category.WARNING, DiagnosisId.CERTIFICATE_EXPIRY, "A certificate of {member} expires within a day");
+
+    /** How a symptom affects the cluster. */
+    public enum Category {
+        /** The member does not work. */
+        FAULT,
+        /** A new connection fails. Established ones may still work, but a restart would close them. */
+        CONNECTION,
+        /** The member works, but clients notice. */
+        IMPAIRMENT,
+        /** Clients do not notice yet, or no longer do. It does not affect the verdict. */
+        WARNING
+    }
+
+    private final Category category;
+    private final DiagnosisId diagnosis;
+    private final String template;
+
+    Symptom(Category category, DiagnosisId diagnosis, String template) {
+        this.category = category;
+        this.diagnosis = diagnosis;
+        this.template = template;
+    }
+
+    public static Symptom of(TlsFailure failure) {
+        return switch (failure) {
+            case SERVER_EXPIRED -> CERTIFICATE_EXPIRED;
+            case SERVER_UNTRUSTED -> CERTIFICATE_AUTHORITY;
+            case SERVER_INVALID -> CERTIFICATE_NAMES;
+            case CLIENT_REJECTED -> CERTIFICATE_REJECTED;
+            case STALE_CA -> CA_NOT_RELOADED;
+            case NOT_TLS -> NOT_TLS;
+        };
+    }
+
+    public Category category() {
+        return category;
+    }
+
+    DiagnosisId diagnosis() {
+        return diagnosis;
+    }
+
+    String template() {
+        return template;
+    }
+}

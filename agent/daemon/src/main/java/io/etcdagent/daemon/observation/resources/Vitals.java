@@ -1,0 +1,177 @@
+package io.etcdagent.daemon.observation.resources;
+
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.stream.Stream;
+
+/**
+ * Finds what makes the running local member slow, from the last samples. Unlike the {@link HealthChecks}, it reports
+ * only what clients notice, needs few samples, and forgets them quickly. Performs no I/O.
+ *
+ * @param scrapes etcd's metrics, oldest first, all from the current process
+ * @param threads the samples of its threads, oldest first
+ * @param memoryLimit in bytes, or 0 if unknown
+ */
+record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryLimit) {
+
+    /** The longest period over which a disk's latency is averaged. It covers two scrapes of a quiet member. */
+    private static final Duration DISK_WINDOW = Duration.ofSeconds(145);
+
+    /** A shorter period is used if it has this many samples, so that a finding clears soon after its cause. */
+    private static final int ENOUGH_SAMPLES = 10;
+
+    /** One stall must not make a disk slow. */
+    private static final int MIN_SLOW_SAMPLES = 3;
+
+    /** Ten times what etcd recommends, and its default heartbeat interval. */
+    private static final double MAX_FSYNC_SECONDS = 0.1;
+
+    /** The threshold of the upstream alert etcdHighCommitDurations. */
+    private static final double MAX_COMMIT_SECONDS = 0.25;
+
+    /** A bucket boundary of both histograms. */
+    private static final double SLOW_SAMPLE_SECONDS = 0.128;
+
+    /** Longer than the timeout of etcd's requests. */
+    private static final Duration MIN_HANG = Duration.ofSeconds(8);
+
+    private static final double MIN_SLOW_REQUESTS_PER_SECOND = 0.5;
+
+    /** Requests are also slow while they wait for another member, but then they need no CPU. */
+    private static final double MIN_BUSY_CPUS = 0.25;
+
+    private static final double MAX_MEMORY_PERCENT = 85;
+
+    /** etcd records a round trip every 30 s for a peer that it can reach, and every 5 s otherwise, on two probers. */
+    private static final double FAILING_PROBES_PER_SECOND = 0.3;
+
+    List<Finding> findings(MemberId member) {
+        return Stream.of(
+                        hang().map(symptom -> Finding.of(symptom, member, 0)),
+                        slowDisk(EtcdMetrics::walFsync, MAX_FSYNC_SECONDS)
+                                .or(() -> slowDisk(EtcdMetrics::backendCommit, MAX_COMMIT_SECONDS))
+                                .map(millis -> Finding.of(Symptom.SLOW_DISK, member, millis)),
+                        cpuWaitPercent().map(percent -> Finding.of(Symptom.CPU_STARVED, member, percent)),
+                        overload().map(requests -> Finding.of(Symptom.OVERLOADED, member, requests)),
+                        Optional.of(unreachedPeers())
+                                .filter(peers -> !peers.isEmpty())
+                                .map(peers -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, member, peers, 0)),
+                        memoryPercent().map(percent -> Finding.of(Symptom.MEMORY, member, percent)))
+                .flatMap(Optional::stream)
+                .toList();
+    }
+
+    /** Returns whether etcd has been using or awaiting a CPU enough to be worth a closer look. */
+    boolean isBusy() {
+        if (threads.size() < 2) {
+            return false;
+        }
+        ThreadStats last = fromEnd(threads, 0);
+        ThreadStats before = fromEnd(threads, 1);
+        return last.runNanos() + last.waitNanos() - before.runNanos() - before.waitNanos()
+                > MIN_BUSY_CPUS * (double) (last.nanos() - before.nanos());
+    }
+
+    private Optional<Symptom> hang() {
+        if (threads.isEmpty()) {
+            return Optional.empty();
+        }
+        ThreadStats last = fromEnd(threads, 0);
+        if (last.suspended()) {
+            return Optional.of(Symptom.FROZEN);
+        }
+        return last.blockedSince().values().stream().anyMatch(since -> last.nanos() - since >= MIN_HANG.toNanos())
+                ? Optional.of(Symptom.DISK_HUNG)
+                : Optional.empty();
+    }
+
+    /** Returns the mean latency in milliseconds if it is too high. */
+    private Optional<Long> slowDisk(Function<EtcdMetrics, Histogram> histogram, double maxSeconds) {
+        Histogram recent = new Histogram(List.of(), 0, 0);
+        for (int age = 1; age < scrapes.size() && recent.count() < ENOUGH_SAMPLES; age++) {
+            if (seconds(fromEnd(scrapes, age), fromEnd(scrapes, 0)) <= (double) DISK_WINDOW.toSeconds()) {
+                recent = histogram.apply(fromEnd(scrapes, 0)).since(histogram.apply(fromEnd(scrapes, age)));
+            }
+        }
+        double mean = recent.sum() / (double) Math.max(1, recent.count());
+        return mean > maxSeconds && recent.count() - recent.countUpTo(SLOW_SAMPLE_SECONDS) >= MIN_SLOW_SAMPLES
+                ? Optional.of(Math.round(mean * 1000))
+                : Optional.empty();
+    }
+
+    /** On average, a thread must always have been waiting, and ten times as long as etcd ran. */
+    private Optional<Long> cpuWaitPercent() {
+        long percent = 0;
+        for (int age = 0; age < 2; age++) {
+            if (threads.size() < age + 2) {
+                return Optional.empty();
+            }
+            ThreadStats end = fromEnd(threads, age);
+            ThreadStats start = fromEnd(threads, age + 1);
+            long wait = end.waitNanos() - start.waitNanos();
+            long run = end.runNanos() - start.runNanos();
+            if (wait <= end.nanos() - start.nanos() || wait < 10 * run) {
+                return Optional.empty();
+            }
+            percent = Math.max(percent, 100 * wait / Math.max(1, wait + run));
+        }
+        return Optional.of(percent);
+    }
+
+    /** Returns the slow requests per minute. Two intervals are needed, because a defragmentation causes one burst. */
+    private Optional<Long> overload() {
+        double rate = 0;
+        for (int age = 1; age >= 0; age--) {
+            if (scrapes.size() < age + 2) {
+                return Optional.empty();
+            }
+            EtcdMetrics end = fromEnd(scrapes, age);
+            EtcdMetrics start = fromEnd(scrapes, age + 1);
+            rate = (end.load().slowRequests() - start.load().slowRequests()) / seconds(start, end);
+            double cpus = (end.load().cpuSeconds() - start.load().cpuSeconds()) / seconds(start, end);
+            if (rate < MIN_SLOW_REQUESTS_PER_SECOND || cpus < MIN_BUSY_CPUS) {
+                return Optional.empty();
+            }
+        }
+        return Optional.of(Math.round(rate * 60));
+    }
+
+    /** etcd can mark a peer as inactive by mistake, so its prober must fail too (probing_status.go). */
+    private List<MemberId> unreachedPeers() {
+        if (scrapes.size() < 2) {
+            return List.of();
+        }
+        EtcdMetrics last = fromEnd(scrapes, 0);
+        EtcdMetrics before = fromEnd(scrapes, 1);
+        double minProbes = Math.max(5, FAILING_PROBES_PER_SECOND * seconds(before, last));
+        return last.load().inactivePeers().entrySet().stream()
+                .filter(peer ->
+                        peer.getValue() - before.load().inactivePeers().getOrDefault(peer.getKey(), peer.getValue())
+                                >= minProbes)
+                .map(Map.Entry::getKey)
+                .sorted()
+                .toList();
+    }
+
+    private Optional<Long> memoryPercent() {
+        return scrapes.isEmpty() || memoryLimit <= 0
+                ? Optional.empty()
+                : Optional.of(Math.round(100 * fromEnd(scrapes, 0).load().memoryBytes() / (double) memoryLimit))
+                        .filter(percent -> percent >= MAX_MEMORY_PERCENT);
+    }
+
+    private static double seconds(EtcdMetrics start, EtcdMetrics end) {
+        return Math.max(1, (end.timestampNanos() - start.timestampNanos()) / 1e9);
+    }
+
+    private static <T> T fromEnd(List<T> samples, int age) {
+        return samples.get(samples.size() - 1 - age);
+    }
+}

@@ -1,0 +1,235 @@
+# shellcheck shell=bash
+# Host scenarios in which a member is sick, and health on another host must name the cause within a minute. Sourced after
+# advice.sh. Needs three hosts. The comments name public reports of each incident.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+# etcd-io/etcd#8377, #12213. The established connections survive.
+scenario_incident_firewall() {
+    local pid
+    pid=$(main_pid host3 etcd)
+    assert for_each_host block_peer_port && names_cause host1 'from host1 to port 2380 of host2, host3' &&
+        assert output_contains 'cannot tolerate' && assert output_contains 'Allow TCP port 2380' &&
+        assert exits_with 3 ctl host3 restart && assert output_contains peer-connectivity && assert [ "$(main_pid host3 etcd)" = "$pid" ] || return 1
+    assert on_host host3 systemctl restart --no-block etcd && assert await 60 diagnosis_contains host3 'is activating' &&
+        assert exits_with 1 ctl host3 diagnose && assert output_contains 'PROBLEM peer-unreachable' && assert output_lacks recover &&
+        assert for_each_host flush_firewall && ends_incident
+}
+
+# Only host3 can see this, because the others reach it.
+scenario_incident_outbound_firewall() {
+    assert in_network_of host3 nft 'add table inet test; add chain inet test out { type filter hook output priority 0; }
+            add rule inet test out tcp dport 2380 tcp flags & (syn|ack) == syn drop' &&
+        names_cause host1 'from host3 to port 2380 of host1, host2.*reported by host3' && assert flush_firewall host3 && ends_incident
+}
+
+# etcd-io/etcd#15949, kubernetes-sigs/kubespray#2156
+scenario_incident_certificate_of_another_host() {
+    assert copy_certificate host1 host2 && assert copy_certificate host1 host3 &&
+        names_cause host1 'certificate of host2, host3 .* does not cover its address' && assert exits_with 3 ctl host1 restart &&
+        assert copy_certificate host2 host2 && assert copy_certificate host3 host3 && ends_incident
+}
+
+# etcd-io/etcd#5870, #13527
+scenario_incident_slow_then_hung_disk() {
+    assert make_leader host1 && delay_syncs host1 700ms && names_cause host2 'disk of host1 is slow' &&
+        run_printed_step host2 move-leader && assert [ "$(leader_host)" != host1 ] &&
+        assert exits_with 0 ctl host1 restart --dry-run && stop_fault && ends_incident || return 1
+    delay_syncs host1 200s && names_cause host2 'disk of host1 hangs' && assert exits_with 1 ctl host1 diagnose &&
+        assert output_contains 'PROBLEM disk-hung' && assert output_lacks 'ctl recover' && stop_fault && ends_incident
+}
+
+scenario_incident_rolled_back_disk() {
+    assert make_leader host1 && assert roll_back host3 && names_cause host1 'host3 is down because its data was rolled back' &&
+        run_printed_step host1 && assert output_contains 'has replaced' && ends_incident
+}
+
+# etcd-io/etcd#4637, kubernetes-sigs/kubespray#980
+scenario_incident_root_owned_files() {
+    assert on_host host3 sh -c "systemctl stop etcd; chown root $(data_directory)/member/snap/db; systemctl start --no-block etcd" &&
+        names_cause host1 'host3 is down because etcd may not access its files' && expected_status=1 run_printed_step host1 &&
+        run_printed_step host3 chown && follow_advice host3 diagnose && ends_incident
+}
+
+# Azure/acs-engine#1481
+scenario_incident_volume_not_mounted() {
+    assert on_host host3 sh -ec 'systemctl stop etcd; mv /var/lib/etcd /srv/volume; mkdir /var/lib/etcd
+            mount --bind /srv/volume /var/lib/etcd; systemctl start etcd' && assert await_idle_cluster &&
+        assert on_host host3 sh -c 'systemctl stop etcd; umount /var/lib/etcd; systemctl start --no-block etcd' &&
+        names_cause host1 'host3 is down because its volume is not mounted' && expected_status=1 run_printed_step host1 &&
+        assert output_contains 'mount /var/lib/etcd' && assert on_host host3 mount --bind /srv/volume /var/lib/etcd &&
+        follow_advice host3 diagnose && ends_incident
+}
+
+# etcd-io/etcd#7798, #15929
+scenario_incident_dns_record_lost() {
+    local id
+    id=$(member_id host2)
+    assert etcdctl_with_long_timeout host1 member update "$id" --peer-urls=https://host2:2380 >/dev/null && assert await_idle_cluster &&
+        assert on_host host3 sed -i.saved /host2/d /etc/hosts && names_cause host1 'host3 cannot resolve the host name of host2' &&
+        assert exits_with 3 ctl host3 restart && assert on_host host3 mv /etc/hosts.saved /etc/hosts && ends_incident &&
+        assert etcdctl_with_long_timeout host1 member update "$id" --peer-urls="https://$(host_address host2):2380" >/dev/null
+}
+
+# etcd sends its peer requests to a proxy that its environment names.
+scenario_incident_proxy_variable() {
+    append_setting HTTPS_PROXY=http://10.77.0.1:3128 host3 && assert on_host host3 systemctl restart --no-block etcd &&
+        names_cause host1 'etcd on host3 cannot connect to host1, host2' && remove_setting HTTPS_PROXY host3 &&
+        run_printed_step host1 'ctl restart' && ends_incident
+}
+
+# etcd-io/etcd#8780, #7964. The hosts have no memory controller, so a signal stands in for the OOM killer.
+scenario_incident_memory_limit_and_kills() {
+    assert on_host host3 systemctl set-property --runtime etcd MemoryHigh="$(heap_bytes host3)" &&
+        assert on_host host3 systemctl restart etcd-agent && names_cause host1 'Warning: etcd on host3 uses .* of its memory limit' &&
+        assert on_host host3 systemctl set-property --runtime etcd MemoryHigh=infinity || return 1
+    assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'Warning: etcd on host3 has recently exited: killed by a signal' &&
+        assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'etcd on host3 has exited 2 times' &&
+        run_printed_step host1 journalctl && assert output_contains status=9/KILL &&
+        assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
+}
+
+# etcd-io/etcd#9427
+scenario_incident_cpu_starvation() {
+    local pid
+    pid=$(etcd_pid host3)
+    assert make_leader host1 && taskset -a -p -c 0 "$pid" >/dev/null && chrt -a -i -p 0 "$pid" || return 1
+    # The scheduler first divides the CPU among sessions.
+    [ ! -e "/proc/$pid/autogroup" ] || echo 19 >"/proc/$pid/autogroup"
+    start_fault taskset -c 0 sh -c 'while :; do :; done'
+    names_cause host1 'etcd on host3 waits for a CPU' && stop_fault && chrt -a -o -p 0 "$pid" &&
+        taskset -a -p -c "0-$(($(nproc) - 1))" "$pid" >/dev/null && { [ ! -e "/proc/$pid/autogroup" ] || echo 0 >"/proc/$pid/autogroup"; } &&
+        ends_incident
+}
+
+# etcd-io/etcd#11884, #15402
+scenario_incident_expensive_ranges() {
+    local number
+    for number in $(seq 100); do
+        head -c 1000000 /dev/zero | tr '\0' x | etcdctl_with_long_timeout host1 put "/large/$number" >/dev/null || return 1
+    done
+    start_fault list_keys_forever host3 /large/
+    names_cause host1 'Clients overload host3' && run_printed_step host1 && assert output_contains /large/ && stop_fault &&
+        assert etcdctl_with_long_timeout host1 del --prefix /large/ >/dev/null && ends_incident
+}
+
+# etcd-io/etcd#3969. Another program saturates the link of host3.
+scenario_incident_congested_link() {
+    assert make_leader host3 && start_fault delay_packets 250 host3 && names_cause host1 'network from .*host3.* is slow' &&
+        run_printed_step host1 move-leader && stop_fault && assert in_network_of host3 tc qdisc del dev eth0 root && ends_incident
+}
+
+scenario_incident_suspended_process() {
+    assert on_host host3 systemctl kill -s STOP etcd && names_cause host1 'etcd process of host3 is suspended' &&
+        run_printed_step host1 && ends_incident
+}
+
+# etcd-io/etcd#13859, #2847
+scenario_incident_no_file_descriptors() {
+    assert limit_files host3 151 && names_cause host1 'etcd on host3 is out of file descriptors' && expected_status=5 run_printed_step host1 &&
+        assert output_contains LimitNOFILE && assert limit_files host3 4096 && ends_incident
+}
+
+# A restart applies a listen address that the peers do not use. The member would serve through its own connections.
+scenario_incident_restart_breaks_peer_port() {
+    append_setting ETCD_LISTEN_PEER_URLS=https://127.0.0.1:2380 host3 &&
+        assert exits_with 1 ctl host3 restart --settle 0 --override preflight --reason test && assert output_contains peer-connectivity &&
+        names_cause host1 'port 2380 of host3 are refused' && assert exits_with 3 ctl host1 restart &&
+        sed -i '$d' "$(host_root host3)$(settings_file)" && assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
+}
+
+scenario_incident_forged_finding() {
+    local key
+    key=/etcd-agent/findings/$(member_id host3)
+    assert on_host host3 systemctl stop etcd-agent && assert etcdctl_with_long_timeout host1 put "$key" \
+        '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"rolled-back","action":"recover","since":0}' >/dev/null &&
+        assert exits_with 0 ctl host1 health && assert on_host host3 systemctl stop etcd && assert etcdctl_with_long_timeout host1 put "$key" \
+        '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"run-reboot","action":"rebuild","since":0}' >/dev/null &&
+        names_cause host1 'host3 is down because of the failure unknown-error' && assert output_lacks reboot && assert output_lacks rebuild &&
+        assert on_host host3 systemctl start etcd etcd-agent && ends_incident
+}
+
+# --- Checks ----------------------------------------------------------------------------------------
+
+# names_cause HOST PATTERN: within a minute, the first three lines of health must match. Logs what etcdctl says beside it.
+names_cause() {
+    local start=$SECONDS
+    await 60 first_lines_match "$@" || fail "health on $1 does not say '$2': $output" || return 1
+    log "$1# etcd-agentctl health (after $((SECONDS - start)) s)"$'\n'"$output"
+    log "    etcdctl endpoint health: $(etcdctl_on "$1" endpoint health --cluster 2>&1 | grep -c ' is healthy') of 3 healthy"
+}
+
+first_lines_match() {
+    output=$(ctl "$1" health 2>&1)
+    head -n 3 <<<"$output" | tr -s '\n ' ' ' | grep -E -- "$2" >/dev/null || { sleep 1; return 1; }
+}
+
+# The members that were down differ from run to run, but no write may be lost.
+ends_incident() {
+    local start=$SECONDS
+    await_idle_cluster && log "    healthy again after $((SECONDS - start)) s" && collect_report && assert grep -qx 'lost 0' <<<"$report" &&
+        assert hashes_are_equal
+}
+
+# --- Faults ----------------------------------------------------------------------------------------
+
+in_network_of() { ip netns exec "ea-$run_id-$1" "${@:2}"; }
+
+block_peer_port() {
+    in_network_of "$1" nft 'add table inet test; add chain inet test in { type filter hook input priority 0; }
+        add rule inet test in iifname != lo tcp dport 2380 tcp flags & (syn|ack) == syn reject with icmpx admin-prohibited'
+}
+
+flush_firewall() { in_network_of "$1" nft flush ruleset; }
+
+# copy_certificate OWNER HOST
+copy_certificate() {
+    local suffix
+    for suffix in .pem -key.pem; do cat "$ca_directory/member-$1$suffix" >"$(host_root "$2")/etc/ssl/etcd/ssl/member-$2$suffix" || return 1; done
+}
+
+# Prints the PID of the host's etcd, as seen from outside the hosts.
+etcd_pid() { ip netns pids "ea-$run_id-$1" | xargs ps -o pid=,comm= -p | awk '$2 == "etcd" { print $1 }'; }
+
+# limit_files HOST COUNT: etcd reserves 150 descriptors for itself.
+limit_files() { on_host "$1" setpriv --reuid etcd --regid etcd --clear-groups prlimit --pid "$(main_pid "$1" etcd)" --nofile="$2:"; }
+
+heap_bytes() {
+    run_on_bridge curl -s "http://$(host_address "$1"):2381/metrics" |
+        awk '$1 == "go_memstats_sys_bytes" { bytes += $2 } $1 == "go_memstats_heap_released_bytes" { bytes -= $2 } END { printf "%d", bytes }'
+}
+
+# start_fault COMMAND…: runs the command in the background until stop_fault, or until the scenario ends.
+start_fault() {
+    "$@" >/dev/null 2>&1 &
+    fault_pid=$!
+}
+
+stop_fault() {
+    # shellcheck disable=SC2046 # split into PIDs
+    kill "$fault_pid" $(ps -o pid= --ppid "$fault_pid")
+    wait "$fault_pid"
+    return 0
+}
+
+# delay_syncs HOST DELAY
+delay_syncs() { start_fault strace -qq -f -o /dev/null -p "$(etcd_pid "$1")" -e trace=fdatasync -e "inject=fdatasync:delay_enter=$2"; }
+
+# list_keys_forever HOST PREFIX: sorting by value makes etcd read every key, although it returns only one.
+list_keys_forever() {
+    while :; do
+        for _ in 1 2 3 4 5 6 7 8; do etcdctl_with_long_timeout "$1" get --prefix --sort-by=VALUE --order=DESCEND --limit=1 "$2" & done
+        wait
+    done
+}
+
+# delay_packets MILLISECONDS HOST: keeps the host's outgoing queue filled to that length, which needs no netem module. The
+# send buffer, which the kernel doubles and charges about twice per packet, blocks the sender before a packet is dropped.
+delay_packets() {
+    in_network_of "$2" tc qdisc replace dev eth0 root tbf rate 8mbit burst 3000 limit 10000000 &&
+        exec ip netns exec "ea-$run_id-$2" python3 -c '
+import socket, sys
+sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+sender.setsockopt(socket.SOL_SOCKET, 32, int(sys.argv[1]) * 1100)  # SO_SNDBUFFORCE
+while True:
+    sender.sendto(bytes(1400), ("10.77.0.1", 9))' "$1"
+}
