@@ -216,7 +216,7 @@ public final class Agent implements AutoCloseable {
         diskSpace = new DiskSpaceReports(
                 cluster.sharedState(),
                 keys,
-                this::freeDiskSpace,
+                freeDiskSpace(),
                 cluster::latestView,
                 registry::lease,
                 config.healthInterval(),
@@ -524,7 +524,7 @@ public final class Agent implements AutoCloseable {
 
     private Operations newOperations() {
         StorageLimits storage = new StorageLimits(
-                this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes, nodeMonitor::isSendingSnapshot);
+                this::quota, freeDiskSpace(), diskSpace::reportedFreeBytes, nodeMonitor::isSendingSnapshot);
         return new Operations(
                 services,
                 new OperationCatalog(services, replacement, storage)::specOf,
@@ -678,8 +678,8 @@ public final class Agent implements AutoCloseable {
         return urls.stream().filter(platform.network()::isLocal).toList();
     }
 
-    private OptionalLong freeDiskSpace() {
-        return DiskSpaceReports.measure(
+    private Supplier<OptionalLong> freeDiskSpace() {
+        return DiskSpaceReports.meter(
                 config.member().map(member -> member.settings().dataDirectory().value()));
     }
 

@@ -108,7 +108,7 @@ final class Diagnosis {
                 && !(failure.id() == DiagnosisId.REMOVED && ExitEvidence.mayBeRemoved(evidence));
         return evidence.change().isPresent()
                 || preconditions.stream().anyMatch(ConditionResult::isUnmet)
-                || (needsErrorExit && ExitEvidence.contradiction(evidence).isPresent());
+                || (needsErrorExit && ExitEvidence.rulesOutErrorExit(evidence));
     }
 
     /** Adds what was measured. A fault of the host or the network explains why a running member does not keep up. */

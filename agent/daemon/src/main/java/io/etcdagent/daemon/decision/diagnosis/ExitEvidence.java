@@ -30,13 +30,13 @@ final class ExitEvidence {
     private ExitEvidence() {}
 
     /**
-     * Returns a message if the unit state shows that etcd did not exit with an error, regardless of the log. A client
+     * Returns whether the unit state shows that etcd did not exit with an error, regardless of the log. A client
      * can forge log lines, but not the unit state.
      */
-    static Optional<String> contradiction(Evidence evidence) {
+    static boolean rulesOutErrorExit(Evidence evidence) {
         UnitState unit = evidence.observation().unit().orElse(null);
         if (unit == null || evidence.log().isPreviousRelevant()) {
-            return Optional.empty();
+            return false;
         }
         Instant stableSince = evidence.observation().observedAt().minus(MIN_STABLE_UPTIME);
         boolean stable =
@@ -45,9 +45,7 @@ final class ExitEvidence {
         boolean terminated = (evidence.unitStopped().isMet() && !ERROR_STATUSES.contains(unit.exitStatus()))
                 || evidence.unitKilled().isMet()
                 || Evidence.unitResult("timeout").evaluate(evidence).isMet();
-        return stable || terminated
-                ? Optional.of("etcd has not exited with an error. " + evidence.describeUnit())
-                : Optional.empty();
+        return stable || terminated;
     }
 
     /**
@@ -73,7 +71,7 @@ final class ExitEvidence {
         return invocation
                 .exitLine()
                 .or(() -> failed ? invocation.lastMessage() : Optional.empty())
-                .filter(line -> contradiction(evidence).isEmpty());
+                .filter(line -> !rulesOutErrorExit(evidence));
     }
 
     static ConditionResult exitedWithError(Evidence evidence) {

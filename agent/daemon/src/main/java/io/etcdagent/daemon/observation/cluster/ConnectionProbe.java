@@ -35,7 +35,7 @@ import java.util.stream.Stream;
 public final class ConnectionProbe {
 
     /** How long routine checks reuse a success. Handshakes would otherwise dominate the cost of an idle agent. */
-    private static final Duration ROUTINE_MAX_AGE = Duration.ofMinutes(2);
+    private static final Duration ROUTINE_MAX_AGE = Duration.ofMinutes(3);
 
     /** The same for the connections to other peers, which no other agent can check in this one's place. */
     private static final Duration OUTBOUND_MAX_AGE = Duration.ofSeconds(35);
@@ -45,6 +45,9 @@ public final class ConnectionProbe {
 
     /** How long on-demand checks reuse a success, so that the checks of one operation share their handshakes. */
     private static final Duration ON_DEMAND_MAX_AGE = Duration.ofSeconds(5);
+
+    /** The same for the connections to other peers. A playbook may restart a member right after changing a firewall. */
+    private static final Duration OUTBOUND_ON_DEMAND_MAX_AGE = Duration.ofMillis(250);
 
     /** Bounds the duration of a check. */
     private static final int MAX_URLS = 3;
@@ -141,10 +144,10 @@ public final class ConnectionProbe {
         if (!result.isSuccess()) {
             return onDemand ? Duration.ZERO : FAILURE_MAX_AGE;
         }
-        if (onDemand) {
-            return ON_DEMAND_MAX_AGE;
+        if (target.peerPort() && !cluster.isLocal(target.member())) {
+            return onDemand ? OUTBOUND_ON_DEMAND_MAX_AGE : OUTBOUND_MAX_AGE;
         }
-        return target.peerPort() && !cluster.isLocal(target.member()) ? OUTBOUND_MAX_AGE : ROUTINE_MAX_AGE;
+        return onDemand ? ON_DEMAND_MAX_AGE : ROUTINE_MAX_AGE;
     }
 
     private void connect(List<Target> targets, ClusterView cluster) throws InterruptedException {

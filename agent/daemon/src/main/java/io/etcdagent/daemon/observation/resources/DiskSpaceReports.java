@@ -18,11 +18,13 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.datadir.MemberFiles;
 import java.io.IOException;
+import java.nio.file.FileStore;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -84,16 +86,30 @@ public final class DiskSpaceReports implements AutoCloseable {
                 time);
     }
 
-    /** Returns the usable space on the database file's file system, or empty if the file does not exist. */
-    public static OptionalLong measure(Optional<Path> dataDirectory) {
-        try {
-            return dataDirectory.isPresent()
-                    ? OptionalLong.of(Files.getFileStore(MemberFiles.databaseFile(dataDirectory.get()))
-                            .getUsableSpace())
-                    : OptionalLong.empty();
-        } catch (IOException e) {
+    /**
+     * Returns a function that measures the usable space on the database file's file system, or returns empty if the file
+     * does not exist. It keeps the file store, because finding one reads the whole mount table.
+     */
+    public static Supplier<OptionalLong> meter(Optional<Path> dataDirectory) {
+        AtomicReference<Optional<FileStore>> store = new AtomicReference<>(Optional.empty());
+        return () -> {
+            Path file = dataDirectory
+                    .map(MemberFiles::databaseFile)
+                    .filter(Files::exists)
+                    .orElse(null);
+            try {
+                if (file != null) {
+                    FileStore known = store.get().orElse(null);
+                    known = known == null ? Files.getFileStore(file) : known;
+                    store.set(Optional.of(known));
+                    return OptionalLong.of(known.getUsableSpace());
+                }
+            } catch (IOException e) {
+                log.debug("Cannot measure the free space at {}: {}", file, e.getMessage());
+            }
+            store.set(Optional.empty());
             return OptionalLong.empty();
-        }
+        };
     }
 
     public void start() {

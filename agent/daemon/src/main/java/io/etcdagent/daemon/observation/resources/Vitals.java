@@ -59,7 +59,7 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
                                 .or(() -> slowDisk(EtcdMetrics::backendCommit, MAX_COMMIT_SECONDS))
                                 .map(millis -> Finding.of(Symptom.SLOW_DISK, member, millis)),
                         cpuWaitPercent().map(percent -> Finding.of(Symptom.CPU_STARVED, member, percent)),
-                        overload().map(requests -> Finding.of(Symptom.OVERLOADED, member, requests)),
+                        slowRequests(MIN_BUSY_CPUS).map(requests -> Finding.of(Symptom.OVERLOADED, member, requests)),
                         Optional.of(unreachedPeers())
                                 .filter(peers -> !peers.isEmpty())
                                 .map(peers -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, member, peers, 0)),
@@ -106,8 +106,12 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
                 : Optional.empty();
     }
 
-    /** On average, a thread must always have been waiting, and ten times as long as etcd ran. */
+    /**
+     * On average, a thread must always have been waiting. Any busy host makes etcd wait longer than it runs, so that counts
+     * only if it is extreme, or if requests are slow.
+     */
     private Optional<Long> cpuWaitPercent() {
+        int minRatio = slowRequests(0).isPresent() ? 3 : 30;
         long percent = 0;
         for (int age = 0; age < 2; age++) {
             if (threads.size() < age + 2) {
@@ -117,7 +121,7 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
             ThreadStats start = fromEnd(threads, age + 1);
             long wait = end.waitNanos() - start.waitNanos();
             long run = end.runNanos() - start.runNanos();
-            if (wait <= end.nanos() - start.nanos() || wait < 10 * run) {
+            if (wait <= end.nanos() - start.nanos() || wait < minRatio * run) {
                 return Optional.empty();
             }
             percent = Math.max(percent, 100 * wait / Math.max(1, wait + run));
@@ -126,7 +130,7 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
     }
 
     /** Returns the slow requests per minute. Two intervals are needed, because a defragmentation causes one burst. */
-    private Optional<Long> overload() {
+    private Optional<Long> slowRequests(double minCpus) {
         double rate = 0;
         for (int age = 1; age >= 0; age--) {
             if (scrapes.size() < age + 2) {
@@ -136,7 +140,7 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
             EtcdMetrics start = fromEnd(scrapes, age + 1);
             rate = (end.load().slowRequests() - start.load().slowRequests()) / seconds(start, end);
             double cpus = (end.load().cpuSeconds() - start.load().cpuSeconds()) / seconds(start, end);
-            if (rate < MIN_SLOW_REQUESTS_PER_SECOND || cpus < MIN_BUSY_CPUS) {
+            if (rate < MIN_SLOW_REQUESTS_PER_SECOND || cpus < minCpus) {
                 return Optional.empty();
             }
         }

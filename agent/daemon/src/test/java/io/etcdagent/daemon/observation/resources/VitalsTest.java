@@ -114,7 +114,7 @@ class VitalsTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"1, 20, true", "10, 20, false", "0, 2, false"})
+    @CsvSource({"1, 40, true", "1, 15, false", "0, 2, false"})
     void findings_waitingForCpu_isStarvationOnlyIfItDominates(long run, long wait, boolean expected) {
         for (long i = 0; i < 3; i++) {
             threads.add(new ThreadStats(i * 5 * SECOND, i * run * SECOND, i * wait * SECOND, Map.of(), false));
