@@ -26,6 +26,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -91,7 +92,7 @@ public final class DiskSpaceReports implements AutoCloseable {
      * does not exist. It keeps the file store, because finding one reads the whole mount table.
      */
     public static Supplier<OptionalLong> meter(Optional<Path> dataDirectory) {
-        AtomicReference<Optional<FileStore>> store = new AtomicReference<>(Optional.empty());
+        AtomicReference<@Nullable FileStore> store = new AtomicReference<>();
         return () -> {
             Path file = dataDirectory
                     .map(MemberFiles::databaseFile)
@@ -99,15 +100,15 @@ public final class DiskSpaceReports implements AutoCloseable {
                     .orElse(null);
             try {
                 if (file != null) {
-                    FileStore known = store.get().orElse(null);
+                    FileStore known = store.get();
                     known = known == null ? Files.getFileStore(file) : known;
-                    store.set(Optional.of(known));
+                    store.set(known);
                     return OptionalLong.of(known.getUsableSpace());
                 }
             } catch (IOException e) {
                 log.debug("Cannot measure the free space at {}: {}", file, e.getMessage());
             }
-            store.set(Optional.empty());
+            store.set(null);
             return OptionalLong.empty();
         };
     }

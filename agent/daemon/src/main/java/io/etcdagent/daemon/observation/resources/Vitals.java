@@ -108,10 +108,11 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
 
     /**
      * On average, a thread must always have been waiting. Any busy host makes etcd wait longer than it runs, so that counts
-     * only if it is extreme, or if requests are slow.
+     * only if it is extreme, or if requests are slow although etcd gets little CPU time.
      */
     private Optional<Long> cpuWaitPercent() {
-        int minRatio = slowRequests(0).isPresent() ? 3 : 30;
+        int minRatio =
+                slowRequests(0).isPresent() && slowRequests(MIN_BUSY_CPUS).isEmpty() ? 3 : 30;
         long percent = 0;
         for (int age = 0; age < 2; age++) {
             if (threads.size() < age + 2) {

@@ -21,6 +21,7 @@ import io.etcdagent.daemon.testing.Promtool;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.MemberFinding;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.Notice;
@@ -191,10 +192,14 @@ class AgentMetricsIT {
     private static HealthReport report() {
         HealthReport report = Samples.degradedHealth("an alarm");
         return new HealthReport(
+                report.verdict(),
                 report.cluster(),
                 List.of(new MemberHealth(
                         M1, "m1", null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null)),
                 report.node(),
+                List.of(new MemberFinding("slow-disk", List.of(M1), "message", false, null, 0, List.of())),
+                null,
+                null,
                 null,
                 null,
                 List.of(

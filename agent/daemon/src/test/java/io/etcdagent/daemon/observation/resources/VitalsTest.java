@@ -123,6 +123,19 @@ class VitalsTest {
         assertEquals(expected, symptoms(0).contains(Symptom.CPU_STARVED));
     }
 
+    @ParameterizedTest
+    @CsvSource({"1, CPU_STARVED", "15, OVERLOADED"})
+    void findings_slowRequestsOnBusyHost_blameClientsIfEtcdGetsCpuTime(double cpu, Symptom expected) {
+        for (long i = 0; i < 3; i++) {
+            threads.add(new ThreadStats(i * 5 * SECOND, i * 2 * SECOND, i * 10 * SECOND, Map.of(), false));
+            slowRequests += 30;
+            cpuSeconds += cpu;
+            scrapeAfter(15);
+        }
+
+        assertEquals(List.of(expected), symptoms(0));
+    }
+
     @Test
     void findings_blockedThread_isHangAfterSeconds() {
         threads.add(new ThreadStats(5 * SECOND, 0, 0, Map.of("7/1", 0L), false));
