@@ -172,7 +172,7 @@ public record Finding(
             case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING -> "its WAL is damaged";
             case DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT -> "its database file is damaged";
             case STRAY_MEMBER, CLUSTER_ID_MISMATCH -> "it is in another cluster";
-            case DATA_UNREADABLE -> "etcd may not access its files";
+            case DATA_UNREADABLE -> "etcd cannot access its files";
             case DISK_FULL -> "its disk is full";
             case DISK_FAILING -> "its disk is failing";
             case STOPPED, CHANGED_SINCE_EXIT -> "etcd is stopped";
