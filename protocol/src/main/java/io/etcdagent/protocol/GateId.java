@@ -162,7 +162,7 @@ public enum GateId implements WireEnum {
 
     /** Returns the gate with the given wire name, or empty if this version has no such gate. */
     public static Optional<GateId> find(String wireName) {
-        return Stream.of(values()).filter(id -> id.wireName().equals(wireName)).findFirst();
+        return WireEnum.find(values(), wireName);
     }
 
     /** Returns the gates with the given wire names, skipping unknown names. */

@@ -1,6 +1,8 @@
 package io.etcdagent.protocol;
 
 import java.util.Locale;
+import java.util.Optional;
+import java.util.stream.Stream;
 
 /** An enum whose constants have the same name in JSON, query parameters and user-facing text. */
 public interface WireEnum {
@@ -11,5 +13,12 @@ public interface WireEnum {
     /** Returns the name in kebab case. */
     default String wireName() {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
+    }
+
+    /** Returns the constant with the given wire name, or empty if this version has none. */
+    static <T extends WireEnum> Optional<T> find(T[] constants, String wireName) {
+        return Stream.of(constants)
+                .filter(constant -> constant.wireName().equals(wireName))
+                .findFirst();
     }
 }

@@ -141,11 +141,8 @@ public final class RepairPlanner {
                 && (state.process() == ProcessState.RUNNING || (!isServing() && needsReplacement()));
     }
 
-    /** While all members respond, that explains the reads that fail, and even what looks like a lost quorum. */
     private boolean hasSlowLeader() {
         return target.slowLeader().isPresent()
-                && target.observations().stream()
-                        .allMatch(member -> member.status().isPresent())
                 && !target.observations().stream().allMatch(MemberObservation::isHealthy);
     }
 

@@ -41,7 +41,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -190,21 +189,15 @@ public final class FindingExchange implements AutoCloseable {
 
     private Optional<Finding> toFinding(MemberId member, Published value) {
         Duration age = Duration.ofSeconds(Math.max(0, time.now().getEpochSecond() - value.since()));
-        return find(Symptom.values(), value.symptom())
+        return WireEnum.find(Symptom.values(), value.symptom())
                 .map(symptom -> new Finding(
                         symptom,
                         member,
                         value.peers().stream().map(MemberId::parse).toList(),
                         value.value(),
                         value.detail(),
-                        find(RepairAction.values(), value.action()).orElse(RepairAction.NONE),
+                        WireEnum.find(RepairAction.values(), value.action()).orElse(RepairAction.NONE),
                         new Finding.Source(Optional.of(age), false)));
-    }
-
-    private static <T extends WireEnum> Optional<T> find(T[] constants, String name) {
-        return Stream.of(constants)
-                .filter(constant -> constant.wireName().equals(name))
-                .findFirst();
     }
 
     private Duration poll() {
@@ -216,7 +209,7 @@ public final class FindingExchange implements AutoCloseable {
         }
         updateDiagnosis(check);
         Optional<Finding> first = view.findings().stream()
-                .filter(finding -> finding.source().equals(Finding.Source.LOCAL) && finding.symptom() != Symptom.DOWN)
+                .filter(finding -> finding.source().equals(Finding.Source.LOCAL))
                 .filter(finding -> view.localId().equals(Optional.of(finding.member())))
                 .filter(finding -> finding.symptom() != Symptom.ELECTIONS && finding.symptom() != Symptom.FLAPPING)
                 .findFirst();
@@ -289,7 +282,10 @@ public final class FindingExchange implements AutoCloseable {
     private List<Object> circumstances(ClusterView view, Optional<UnitState> unit) {
         return List.of(
                 intent.get(),
-                unit.map(state -> state.isInRestartLoop() ? "restarting" : state.describe() + state.invocationId()),
+                // All states of a restart loop count as one.
+                unit.map(state -> state.isInRestartLoop()
+                        ? List.of()
+                        : List.of(state.activeState(), state.subState(), state.result(), state.invocationId())),
                 view.observations().stream()
                         .map(observation -> view.isHealthy(observation.member()))
                         .toList(),

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.WireEnum;
 import io.etcdagent.systemd.Journalctl;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.Systemctl;
@@ -108,10 +109,8 @@ public final class SystemdUnit implements EtcdUnit {
         ServiceProperties properties = ServiceProperties.read(systemctl, unit, PROPERTIES);
         requireLoaded(properties.get("LoadState"));
         String reportedState = properties.get("ActiveState");
-        ActiveState activeState = Stream.of(ActiveState.values())
-                .filter(candidate -> candidate.wireName().equals(reportedState))
-                .findFirst()
-                .orElse(ActiveState.UNKNOWN);
+        ActiveState activeState =
+                WireEnum.find(ActiveState.values(), reportedState).orElse(ActiveState.UNKNOWN);
         boolean down = activeState == ActiveState.INACTIVE || activeState == ActiveState.FAILED;
         boolean hasLeftoverProcesses = down && properties.hasProcesses(controlGroups);
         return new UnitState(

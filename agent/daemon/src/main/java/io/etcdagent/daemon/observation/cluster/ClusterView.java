@@ -276,8 +276,14 @@ public record ClusterView(
                         && finding.peers().contains(member.id()));
     }
 
-    /** Returns what slows down the leader. Every write waits for it, so requests to any member may time out. */
+    /**
+     * Returns what slows down the leader, provided that all members respond. Every write waits for the leader, so that
+     * explains the reads that time out, and even what looks like a lost quorum.
+     */
     public Optional<Finding> slowLeader() {
+        if (observations.stream().anyMatch(member -> member.status().isEmpty())) {
+            return Optional.empty();
+        }
         return findings.stream()
                 .filter(finding -> SLOWNESS.contains(finding.symptom()))
                 .filter(finding -> finding.suspects(this).stream()

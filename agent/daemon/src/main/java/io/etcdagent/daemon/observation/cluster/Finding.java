@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.WireEnum;
 import java.time.Duration;
 import java.util.EnumMap;
 import java.util.List;
@@ -97,10 +98,9 @@ public record Finding(
     }
 
     public DiagnosisId id() {
-        return Stream.of(DiagnosisId.values())
-                .filter(id -> symptom == Symptom.DOWN && id.wireName().equals(detail))
-                .findFirst()
-                .orElse(symptom.diagnosis());
+        return symptom == Symptom.DOWN
+                ? WireEnum.find(DiagnosisId.values(), detail).orElse(symptom.diagnosis())
+                : symptom.diagnosis();
     }
 
     /** Returns the members at whose end the fault most likely is. A host that reaches nobody is the one to blame. */

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.WireEnum;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
@@ -288,8 +289,7 @@ public final class NodeMonitor implements AutoCloseable {
     public static Stream<Finding> toFindings(List<CheckView> checks, MemberId member) {
         return checks.stream()
                 .filter(check -> check.state() == CheckState.CRITICAL)
-                .flatMap(check -> Stream.of(Symptom.values())
-                        .filter(symptom -> symptom.wireName().equals(check.id())))
+                .flatMap(check -> WireEnum.find(Symptom.values(), check.id()).stream())
                 .map(symptom -> Finding.of(symptom, member, 0));
     }
 
