@@ -11,7 +11,7 @@ declare -A tool_packages=(
     [cc]="gcc libc6-dev" [ip]=iproute2 [debootstrap]=debootstrap [systemd-nspawn]=systemd-container
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
     [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint [git]=git [make]=make
-    [setpriv]=util-linux [nft]=nftables [strace]=strace
+    [setpriv]=util-linux [nft]=nftables [strace]=strace [mkfs.ext4]=e2fsprogs
 )
 
 log() { printf '%s\n' "$*" >&2; }

@@ -44,7 +44,7 @@ install_tools() {
     require mvn openssl curl ps flock setsid setpriv python3 unzip shellcheck dpkg-deb
     ! can_create_hosts || require cc ip debootstrap systemd-nspawn rsync
     [ "$1" = all ] || return 0
-    require python3-venv rpmbuild lintian rpmlint cc strip nft strace
+    require python3-venv rpmbuild lintian rpmlint cc strip nft strace mkfs.ext4
     # Debian 12, for example, has no such package.
     if can_create_hosts && apt-cache show "${tool_packages[jdk-25]}" >/dev/null 2>&1; then require jdk-25; fi
 }

@@ -16,10 +16,10 @@ short_build := build etcd-3.5 promtool
 short_cpu := image-jvm unit lint simulation style disasters package-jvm
 short_clusters := golden hosts-jvm integration quickstart
 
-long_cpu := packages image image-tools generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+long_cpu := packages image image-tools image-trixie image-bullseye generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice incidents-3.4 incidents-3.6 power-cuts guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
+    procedures advice incidents-3.4 incidents-3.6 power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
 # These jobs run five or more JVM agents.
 long_alone := double-failures quickstart-long
@@ -55,7 +55,7 @@ etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
 promtool generator:
 	$(job) tool 15 provide_$@
-image image-jvm image-tools:
+image image-jvm image-tools image-trixie image-bullseye:
 	$(job) tool 15 provide_image $@
 build:
 	$(job) build 12 build package
@@ -145,6 +145,10 @@ hosts-3.7: $(native) etcd-3.7
 	$(job) hosts 11 host_tests 300 --etcd 3.7 rolling_restart_under_load backup_rehearsal_and_corruption
 layouts: $(native)
 	$(job) hosts 15 host_tests 300 --etcd 3.5 --suite layouts
+debian-13: packages image-trixie etcd-3.5 etcd-3.5.37
+	$(job) hosts 20 host_tests 450 --release trixie --etcd 3.5.37 --suite platforms
+systemd-247: packages image-bullseye etcd-3.5
+	$(job) hosts 10 host_tests 300 --release bullseye --etcd 3.5 least_privilege platform_unit platform_helper_unavailable
 power-cuts: $(native)
 	$(job) hosts 22 host_tests 600 --suite power_cuts
 large-database: $(native)

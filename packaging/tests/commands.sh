@@ -24,6 +24,8 @@ provide_image() {
     case $1 in
         image-jvm) packages=("$java_package") ;;
         image-tools) packages=("${tool_image_packages[@]}") ;;
+        image-trixie) host_release=trixie packages=("${container_packages[@]}") ;;
+        image-bullseye) host_release=bullseye ;;
     esac
     directory=$(base_directory "${packages[@]}") && sha256sum <"$directory/var/lib/dpkg/status" >version
 }

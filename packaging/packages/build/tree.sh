@@ -68,7 +68,8 @@ install_file() {
 install_units() {
     local unit
     for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer etcd-agent-hook@.service \
-        etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-guard.service etcd-agent-guard.target; do
+        etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-guard.service etcd-agent-guard.target \
+        etcd-agent-helper.socket etcd-agent-helper@.service; do
         install_file 0644 "$units/$unit" "/usr/lib/systemd/system/$unit"
     done
     install_file 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf
@@ -76,6 +77,7 @@ install_units() {
     install_file 0644 "$units/etcd-agent.preset" /usr/lib/systemd/system-preset/90-etcd-agent.preset
     install_file 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
     install_file 0755 "$units/etcd-agent-guard" /usr/lib/etcd-agent/etcd-agent-guard
+    install_file 0755 "$units/etcd-agent-helper" /usr/lib/etcd-agent/etcd-agent-helper
     install_file 0755 "$units/etcd-agent-check-hook" /usr/lib/etcd-agent/etcd-agent-check-hook
     install_file 0755 "$units/etcd-agent-hook-version" /usr/lib/etcd-agent/etcd-agent-hook-version
     install_file 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent

@@ -31,7 +31,6 @@ Packager:       The etcd-agent developers
 AutoReqProv:    no
 Requires:       systemd >= 246
 Requires:       util-linux
-Recommends:     polkit
 Conflicts:      %{other_package}
 
 %description

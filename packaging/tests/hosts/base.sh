@@ -1,10 +1,13 @@
 # shellcheck shell=bash
-# The base image of the test hosts: Debian 12 with systemd, polkit and Debian's etcd packages. It is built once and
-# cached. Sourced after setup.sh.
+# The base image of the test hosts: Debian with systemd and Debian's etcd packages, and without polkit. It is built once
+# and cached. Sourced after setup.sh.
 # shellcheck disable=SC2034,SC2154 # variables are shared with the other libraries
 
 # Increment this when the code below changes, to invalidate cached images.
-base_version=3
+base_version=4
+
+# bookworm has systemd 252 and etcd 3.4, trixie has systemd 257 and etcd 3.5, and bullseye has systemd 247 and etcd 3.3.
+host_release=bookworm
 
 base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-certificates,procps,libpam-systemd
 
@@ -14,11 +17,14 @@ java_package=default-jre-headless
 # The tools that some long scenarios need. They share one image, so that it is built only once.
 tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server rsync curl)
 
+# The container engines, as trixie packages them.
+container_packages=(docker.io docker-cli podman crun)
+
 # base_directory [PACKAGE…]: prints the directory of the base image with these additional packages, building it if
 # necessary.
 # shellcheck disable=SC2120 # other scripts pass packages
 base_directory() {
-    local base=$cache/hosts/bookworm-$base_version directory package
+    local base=$cache/hosts/$host_release-$base_version directory package
     directory=$base
     for package; do directory+=+$package; done
     mkdir -p "$cache/hosts"
@@ -35,13 +41,12 @@ build_base() (
     local work mirror
     work=$(mktemp -d "$cache/hosts/build.XXXXXX")
     trap 'rm -rf --one-file-system "$work"' EXIT
-    mirror=$(private_sources bookworm | awk '{ for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\/\//) { print $i; exit } }')
+    mirror=$(private_sources "$host_release" | awk '{ for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\/\//) { print $i; exit } }')
     [ -n "$mirror" ] || return 1
-    log "Building the base image of the test hosts (Debian 12)"
-    debootstrap --variant=minbase --include="$base_packages" bookworm "$work/root" "$mirror" >"$work/log" 2>&1 ||
+    log "Building the base image of the test hosts (Debian $host_release)"
+    debootstrap --variant=minbase --include="$base_packages" "$host_release" "$work/root" "$mirror" >"$work/log" 2>&1 ||
         { tail -n 20 "$work/log" >&2; return 1; }
-    # polkitd is installed separately, because logind must be configured first.
-    run_in_base "$work/root" apt-get install -y -qq --no-install-recommends polkitd >"$work/log" 2>&1 ||
+    [ "$host_release" != bullseye ] || upgrade_libc "$work/root" "$mirror" >"$work/log" 2>&1 ||
         { tail -n 20 "$work/log" >&2; return 1; }
     # Each host creates its own cluster, machine ID and keys.
     run_in_base "$work/root" systemctl disable -q etcd
@@ -52,6 +57,13 @@ build_base() (
     chmod 0755 "$work/root"
     mv -T "$work/root" "$1"
 )
+
+# upgrade_libc BASE MIRROR: the native binary needs a newer C library than bullseye's. With it, bullseye stands in for
+# Ubuntu 22.04, which has systemd 249.
+upgrade_libc() {
+    echo "deb $2 bookworm main" >"$1/etc/apt/sources.list.d/libc.list" && run_in_base "$1" apt-get update -qq &&
+        run_in_base "$1" apt-get install -y -qq --no-install-recommends libc6 libc-bin && rm "$1/etc/apt/sources.list.d/libc.list"
+}
 
 # extend_base BASE DIRECTORY PACKAGE…: creates a copy of the base image with additional packages.
 extend_base() (

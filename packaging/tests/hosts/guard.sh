@@ -295,7 +295,7 @@ apt_for_host1() {
 copy_from_host1() {
     local name
     for name in "${cluster_hosts[@]:1}"; do
-        (cd "$hosts_work/host1/upper" && rsync -rlptR --ignore-existing -q "$@" "$(host_root "$name")/") || return 1
+        (cd "$hosts_work/host1/disk/upper" && rsync -rlptR --ignore-existing -q "$@" "$(host_root "$name")/") || return 1
     done
 }
 

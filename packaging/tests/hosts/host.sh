@@ -3,6 +3,9 @@
 # by a private bridge. Sourced after setup.sh and base.sh.
 # shellcheck disable=SC2034,SC2154 # variables are shared with the other libraries
 
+# With "ext4", each host has a disk that loses what was not synced when the host crashes. That is slower than "tmpfs".
+host_disks=tmpfs
+
 # All files of a run are in one directory, and its namespaces are named after the run ID.
 hosts_setup() {
     run_id=$(printf '%05x' $$)
@@ -53,9 +56,13 @@ all_hosts() { find "$hosts_work" -mindepth 1 -maxdepth 1 -name 'host*' -printf '
 # host_create NAME NUMBER: creates the host's file system and network, without booting it.
 host_create() {
     local name=$1 number=$2 peer directory=$hosts_work/$1 netns=ea-$run_id-$1
-    mkdir -p "$directory"/{upper,scratch,root}
-    mount -t overlay -o "lowerdir=$hosts_base,upperdir=$directory/upper,workdir=$directory/scratch" \
-        "overlay-$name" "$directory/root" || return 1
+    mkdir -p "$directory"/{disk,root}
+    [ "$host_disks" = tmpfs ] || mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0 "$directory/disk.img" 4G >/dev/null || return 1
+    mount_host_disk "$name" || return 1
+    # The journal's syncs would also commit the changes of other programs.
+    [ "$host_disks" = tmpfs ] || rm -rf "$directory/root/var/log/journal"
+    # Only some scenarios need a container engine, which would slow down every boot.
+    [ ! -e "$directory/root/usr/bin/docker" ] || systemctl --root="$directory/root" mask -q docker.service docker.socket containerd.service
     printf '%s\n' "$name" >"$directory/root/etc/hostname"
     {
         printf '127.0.0.1 localhost\n'
@@ -72,13 +79,24 @@ host_create() {
     ip -n "$bridge_netns" link set "$name" up
 }
 
+# mount_host_disk NAME: the options keep ext4 from making up for a missing fsync (ext4(5)).
+mount_host_disk() {
+    local directory=$hosts_work/$1
+    [ "$host_disks" = tmpfs ] || mount -o loop,noauto_da_alloc,commit=300 "$directory/disk.img" "$directory/disk" || return 1
+    mkdir -p "$directory"/disk/{upper,scratch}
+    mount -t overlay -o "lowerdir=$hosts_base,upperdir=$directory/disk/upper,workdir=$directory/disk/scratch" "overlay-$1" "$directory/root"
+}
+
+# sync_disk NAME: makes the changes of the test itself durable.
+sync_disk() { sync --file-system "$hosts_work/$1/disk"; }
+
 # Destroys a host, including its disk.
 host_destroy() {
-    host_crash "$1" 2>/dev/null
+    host_kill "$1" 2>/dev/null
     # Deleting the namespace removes the link asynchronously, which would keep the next host from reusing its name.
     ip -n "$bridge_netns" link del "$1" 2>/dev/null
     ip netns del "ea-$run_id-$1" 2>/dev/null
-    umount "$hosts_work/$1/root" 2>/dev/null
+    umount "$hosts_work/$1"/{root,disk} 2>/dev/null
     remove_cgroups "$1"
     rm -rf --one-file-system "${hosts_work:?}/$1"
 }
@@ -103,13 +121,13 @@ host_boot() {
 }
 
 # host_start NAME: returns when the host's init process is running. CAP_NET_ADMIN is needed to bring up loopback in
-# units with PrivateNetwork=.
+# units with PrivateNetwork=, and the system calls are for container engines.
 host_start() {
     local name=$1 directory=$hosts_work/$1 nspawn_pid
     rm -f "$directory/init"
     exec_in_cgroup "$name" env SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 setsid systemd-nspawn -q --register=no --keep-unit -b -D "$directory/root" \
         --machine="ea-$run_id-$name" --hostname="$name" --network-namespace-path="/run/netns/ea-$run_id-$name" \
-        --capability=CAP_NET_ADMIN \
+        --capability=CAP_NET_ADMIN --system-call-filter='bpf @keyring' \
         </dev/null >>"$directory/console" 2>&1 8>&- 9>&- &
     nspawn_pid=$!
     printf '%s\n' "$nspawn_pid" >"$directory/nspawn"
@@ -146,8 +164,16 @@ record_init_pid() {
 
 host_init_pid() { cat "$hosts_work/$1/init"; }
 
-# Simulates a power failure: kills all processes of the host at once and keeps its disk.
+# Simulates a power failure. A copy of a mounted image has only what has reached the device.
 host_crash() {
+    local directory=$hosts_work/$1
+    host_kill "$1"
+    [ "$host_disks" = tmpfs ] || { cp --sparse=always "$directory"/disk.{img,copy} && umount "$directory"/{root,disk} &&
+        mv "$directory"/disk.{copy,img} && mount_host_disk "$1"; }
+}
+
+# Kills all processes of the host at once.
+host_kill() {
     local directory=$hosts_work/$1 nspawn_pid
     [ -f "$directory/init" ] || return 0
     nspawn_pid=$(cat "$directory/nspawn")

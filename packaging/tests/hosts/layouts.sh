@@ -87,7 +87,7 @@ scenario_recover_refuses_container() {
     select_victim && assert on_host "$victim" sh -c 'mkdir /opt/image && mv /usr/bin/etcd /opt/image/' &&
         assert switch_layout container && assert roll_back "$victim" || return 1
     old_state=$(member_list && checksums "$victim" /var/lib/etcd)
-    assert exits_with 3 ctl "$victim" recover --yes && assert output_contains 'member add' || return 1
+    assert exits_with 3 ctl "$victim" recover --yes && assert output_contains ETCD_AGENT_ETCD_COMMAND || return 1
     [ "$(member_list && checksums "$victim" /var/lib/etcd)" = "$old_state" ] || fail "the refused recovery changed the members or the data" || return 1
     assert on_host "$victim" sh -c 'mv /opt/image/etcd /usr/bin/ && rmdir /opt/image' && assert write_layout environment_file &&
         assert start_and_await_panic "$victim" && assert exits_with 0 ctl "$victim" recover --yes --settle 0

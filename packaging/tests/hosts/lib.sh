@@ -39,6 +39,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/advice.sh"
 # shellcheck source=packaging/tests/hosts/incidents.sh
 . "$lib_directory/incidents.sh"
+# shellcheck source=packaging/tests/hosts/platforms.sh
+. "$lib_directory/platforms.sh"
 # shellcheck source=packaging/tests/hosts/packages.sh
 . "$lib_directory/packages.sh"
 # shellcheck source=packaging/tests/hosts/admin.sh

@@ -27,7 +27,7 @@ scenario_rpm_lifecycle() {
     expected_down=(host2)
     assert restart_until_breakpoint host2 hook && assert exits_with 0 on_host host2 rpm --erase etcd-agent-jvm &&
         assert await 180 member_is_healthy host2 && assert clear_breakpoint host2 &&
-        assert exits_with 0 on_host host2 find /usr /etc/systemd /etc/polkit-1 -name '*etcd-agent*' && assert test -z "$output" || return 1
+        assert exits_with 0 on_host host2 find /usr /etc/systemd -name '*etcd-agent*' && assert test -z "$output" || return 1
     assert install_agent host2 && wait_for_background
 }
 

@@ -3,8 +3,8 @@
 #
 # The agent blocks at each cut point that it reaches for the first time: when a phase has done its work but the next
 # checkpoint is not yet written, and after each move of etcd's data. The host is then killed and booted. The operation
-# is repeated until it succeeds without a power cut, so the cut points need not be listed here. The page cache survives,
-# so a missing fsync is not detected.
+# is repeated until it succeeds without a power cut, so the cut points need not be listed here. The disk loses what was not
+# synced, but ext4 commits all earlier renames with any fsync, so only a missing fsync of a file's content is certain to show.
 # shellcheck disable=SC2034,SC2046,SC2154 # variables are shared with test.sh; lease lists are split intentionally
 
 scenario_power_cuts_during_recover() {
@@ -61,16 +61,19 @@ discard_member() {
 # run_with_power_cuts HOST ARGUMENT…: runs etcd-agentctl, and cuts the power at each new cut point until the operation
 # has finished or has been undone. Stores the number of cuts in $cuts.
 run_with_power_cuts() {
-    local name=$1 leader
+    local name=$1 leader points
     cuts=0
     cut_host=$name
+    sync_disk "$name"
     run_in_background ctl "$@"
     await 120 is_at_cut_point_or "$name" has_exited "$background_pid" || fail "timed out: $(cat "$hosts_work/background.out")" || return 1
     while is_at_cut_point "$name"; do
         log "    power cut $(tail -n 1 "$(host_root "$name")$cut_points_file")"
         cuts=$((cuts + 1))
         boot_cursor=$(journal_cursor "$name")
-        host_crash "$name"
+        # The hook cannot sync its list, which would commit the agent's changes too.
+        points=$(cat "$(host_root "$name")$cut_points_file")
+        assert host_crash "$name" && echo "$points" >"$(host_root "$name")$cut_points_file" || return 1
         leader=$(leader_host)
         revoke_leases "$leader" $(lock_leases "$leader")
         host_start "$name" && await 120 is_at_cut_point_or "$name" operation_has_ended "$name" ||

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Host scenarios for behavior that depends on systemd, polkit, dpkg, a power failure or the native binary. Sourced after
+# Host scenarios for behavior that depends on systemd, dpkg, a power failure or the native binary. Sourced after
 # agents.sh. test.sh runs these scenarios by default. With --all, it also runs those in long.sh.
 #
 # Every scenario starts and ends with a healthy, idle cluster. It lists the members that go down in $expected_down.
@@ -36,15 +36,23 @@ scenario_least_privilege() {
     fi
     assert install_breakpoints host1 || return 1
     for unit in etcd-agent-rescue.timer etcd-agent-hook@breakpoint.service; do
-        assert as_etcd systemctl start "$unit" && assert as_etcd systemctl stop "$unit" || return 1
+        assert helper_grants "start $unit" && assert helper_grants "stop $unit" || return 1
     done
-    assert as_etcd systemctl start etcd.service && assert as_etcd systemctl reset-failed etcd.service || return 1
-    for forbidden in 'restart dbus.service' 'stop polkit.service' 'start debug-shell.service' 'mask etcd.service' 'disable etcd.service' \
+    assert helper_grants 'start etcd.service' && assert helper_grants 'reset-failed etcd.service' || return 1
+    for forbidden in 'restart dbus.service' 'stop systemd-journald.service' 'start debug-shell.service' 'mask etcd.service' 'disable etcd.service' \
         daemon-reload 'kill etcd.service' 'start etcd-agent-hook@..service' 'start etcd-agent-rescue.service' \
         'set-property etcd.service MemoryMax=1G'; do
         # shellcheck disable=SC2086 # split into arguments
-        ! as_etcd systemctl $forbidden || fail "the etcd user can run: systemctl $forbidden" || return 1
+        ! as_etcd systemctl $forbidden && ! helper_grants "$forbidden" || fail "the etcd user can run: systemctl $forbidden" || return 1
     done
+}
+
+# helper_grants REQUEST [USER]: sends the request to the helper on host1, by default as etcd's user.
+helper_grants() {
+    # shellcheck disable=SC2016 # perl's variables
+    on_host_quietly host1 setpriv --reuid "${2:-etcd}" --regid etcd --groups etcd-agent perl -MIO::Socket::UNIX -e '
+        my $socket = IO::Socket::UNIX->new("/run/etcd-agent-helper.sock") or exit 1;
+        print $socket $ARGV[0]; shutdown $socket, 1; exit !grep { $_ eq "ok\n" } <$socket>' "$1"
 }
 
 # agent_can_write PATH: succeeds if the path is writable in the agent's mount namespace.

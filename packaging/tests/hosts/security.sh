@@ -25,9 +25,46 @@ scenario_root_command_in_etcd_unit() {
     done
     as_etcd systemctl set-environment PATH=/var/lib/etcd
     as_etcd systemctl set-property etcd Environment=PATH=/var/lib/etcd
-    assert as_etcd systemctl restart etcd &&
+    assert await_job etcd.service stop && assert await_job etcd.service start &&
         assert as_root test ! -e /run/escalated && assert as_root rm /run/prestart-ran /var/lib/etcd/touch && remove_drop_ins host1 etcd.service
 }
+
+# await_job UNIT VERB: has the helper queue the job for etcd's user, and waits for its end.
+await_job() { helper_grants "$2 $1" && await 120 has_no_job "$1"; }
+has_no_job() { [ -z "$(as_root systemctl show -P Job "$1")" ]; }
+
+# PrivilegedHelperTest has the crafted requests, and scenario_least_privilege the other units and verbs.
+scenario_helper_resists_abuse() {
+    local attack
+    assert helper_grants 'check etcd.service' || return 1
+    ! helper_grants 'check etcd.service' nobody && ! as_etcd cat /run/etcd-agent-helper.lock || fail "the helper is not private" || return 1
+    ! helper_grants "start etcd-agent-hook@$(printf 'a%.0s' {1..100000}).service" || fail "an oversized request was granted" || return 1
+    # Endless input; a connection that stays silent; many connections, one after the other and at once. Each must end.
+    for attack in '$s = open_socket(); 1 while print $s "a" x 4096' '$s = open_socket(); 1 while <$s>' \
+        'for (1 .. 300) { $s = open_socket(); shutdown $s, 1; 1 while <$s> }' '@all = map { open_socket() } 1 .. 500; for $s (@all) { 1 while <$s> }'; do
+        assert as_etcd timeout 90 perl -MIO::Socket::UNIX -e '$SIG{PIPE} = "IGNORE";
+            sub open_socket { IO::Socket::UNIX->new("/run/etcd-agent-helper.sock") or die $! }' -e "$attack" &&
+            assert await 20 helper_grants 'check etcd.service' || return 1
+    done
+    assert exits_with 0 as_root systemctl list-units --failed --no-legend && assert output_lacks etcd-agent-helper
+}
+
+# A stop that the helper has not passed on yet must not surprise the next agent process.
+scenario_stop_request_outlives_agent() {
+    local pid
+    expected_down=(host1)
+    assert as_root mkdir -p /usr/local/slow && write_root_file /usr/local/slow/systemctl 0755 '#!/bin/sh' \
+        '[ "$1 $4" != "stop etcd.service" ] || { touch /run/stop-requested; sleep 6; }' 'exec /usr/bin/systemctl "$@"' &&
+        assert add_drop_in host1 etcd-agent-helper@.service '[Service]' Environment=PATH=/usr/local/slow:/usr/bin || return 1
+    pid=$(main_pid host1 etcd-agent)
+    run_in_background ctl host1 stop --allow-outage
+    assert await 60 as_root test -e /run/stop-requested && assert kill_agent host1 && assert await 60 agent_was_restarted host1 "$pid" &&
+        assert await 60 keeps_member_stopped host1 &&
+        assert exits_with 3 as_root systemctl is-active etcd && remove_drop_ins host1 etcd-agent-helper@.service &&
+        assert exits_with 0 ctl host1 start --settle 0 && assert await 60 has_more_client_writes_than $(($(count_client_writes) + 20))
+}
+
+keeps_member_stopped() { api "$1" /metrics | grep -x 'etcd_agent_pending_work{.*"maintenance"} 1' >/dev/null; }
 
 scenario_checks_run_as_etcd_user() {
     local config=/var/lib/etcd/etcd.yml
@@ -108,8 +145,8 @@ scenario_hook_units_check_owner() {
 
 # hook_runs TYPE@NAME: starts the unit as etcd's user, and succeeds if the hook ran.
 hook_runs() {
-    as_etcd systemctl restart "etcd-agent-$1.service"
-    as_etcd systemctl stop "etcd-agent-$1.service"
+    await_job "etcd-agent-$1.service" start
+    await_job "etcd-agent-$1.service" stop
     on_host_quietly host1 rm /run/hook-ran
 }
 
@@ -211,7 +248,7 @@ configure_rehearsal() { add_drop_in host1 etcd-agent-backup@rehearsal.service '[
 run_rehearsal() {
     local unit=etcd-agent-backup@rehearsal.service
     as_root systemctl stop etcd-agent
-    as_etcd systemctl restart "$unit"
+    await_job "$unit" stop && await_job "$unit" start && as_root systemctl -q is-active "$unit"
     exit_status=$?
     as_root journalctl --sync
     output=$(as_root journalctl -u "$unit" -o cat --no-pager)

@@ -9,7 +9,7 @@ here=$(dirname "$0")
 usage() {
     cat <<'END_OF_USAGE'
 usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N] [--runtime native|jvm]
-                                          [--all | --suite NAME | SCENARIO…]
+                                          [--release NAME] [--all | --suite NAME | SCENARIO…]
 
 Boots hosts with a real systemd and one etcd member each, installs the package built by packaging/package.sh, and
 runs scenarios in sequence under continuous write load. Requires root on Debian. Each run uses its own containers and
@@ -20,12 +20,14 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
-                   procedures, advice, incidents, large_database, packages, ansible or runbook; needs the Debian layout
+                   procedures, advice, incidents, large_database, packages, ansible, runbook or platforms; needs the
+                   Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
   --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership and security; the default is 3
   --runtime NAME   install etcd-agent (native) or etcd-agent-jvm (jvm); the default is native if a JDK 25 is installed
+  --release NAME   bookworm (systemd 252, the default), trixie (257, with Docker and Podman) or bullseye (247)
   --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
   --list           only print the names of the scenarios
 
@@ -57,6 +59,7 @@ all_scenarios() {
     scenarios_needing_tools
     scenarios_in upgrade.sh
     scenarios_in procedures.sh
+    scenarios_in platforms.sh
     scenarios_in scenarios.sh | tail -n 1
 }
 
@@ -144,7 +147,7 @@ main() {
             --help | -h) usage; exit 0 ;;
             --list) all_scenarios; exit 0 ;;
             --all) all=yes; shift ;;
-            --etcd | --layout | --hosts | --limit | --suite | --runtime)
+            --etcd | --layout | --hosts | --limit | --suite | --runtime | --release)
                 [ $# -ge 2 ] || die "$1 needs a value"
                 case $1 in
                     --etcd) version=$2 ;;
@@ -152,6 +155,7 @@ main() {
                     --hosts) count=$2 ;;
                     --limit) limit=$2 ;;
                     --suite) suite=$2 ;;
+                    --release) host_release=$2 ;;
                     --runtime) agent_runtime=$2 ;;
                 esac
                 shift 2
@@ -160,13 +164,15 @@ main() {
             *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
-    [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|packages|ansible|runbook) ]] || { usage >&2; exit 2; }
+    [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|packages|ansible|runbook|platforms) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
     [[ ${selected[*]} != *incident_* ]] || require nft strace
+    [[ ${selected[*]} != *power_cuts_* ]] || { require mkfs.ext4 && host_disks=ext4; }
+    [ "$host_release" != trixie ] || host_packages+=("${container_packages[@]}")
     setup_cluster "$version" "$layout" "$count"
     start_observer || die "cannot start the workload"
     log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - start_time)) s; testing ${agent_package##*/}"

@@ -1170,7 +1170,7 @@ components:
       required: [name, kind, activeState, subState, mainPid, result]
       properties:
         name: { type: string }
-        kind: { type: string, examples: [systemd, child-process] }
+        kind: { type: string, examples: [systemd, none] }
         activeState: { type: string, description: "systemd's ActiveState: active, activating, inactive, failed, ..." }
         subState: { type: string }
         invocationId: { type: string, description: The systemd invocation ID. }

@@ -176,7 +176,7 @@ public record HealthReport(
     /**
      * The unit that runs etcd on this node.
      *
-     * @param kind {@code systemd}, or {@code child-process} in tests
+     * @param kind {@code systemd}, {@code none}, or {@code child-process} in tests
      * @param activeState the systemd ActiveState, such as active, activating, inactive or failed
      * @param invocationId the systemd invocation ID, which changes on every start
      * @param since the time of the last state change, if available

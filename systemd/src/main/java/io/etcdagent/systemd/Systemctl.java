@@ -10,22 +10,35 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * Runs systemctl(1) non-interactively, with a timeout on every call. The output of {@code systemctl show} is covered by
- * systemd's interface stability promise.
+ * Runs systemctl(1), with a timeout on every call. Commands that change a unit are run by the {@link PrivilegedHelper}.
+ * The output of {@code systemctl show} is covered by systemd's interface stability promise.
  */
 public final class Systemctl {
 
+    /** Repairs a helper that is stopped, or that was set up for another user or unit. */
+    public static final String HELPER_REPAIR_COMMAND =
+            "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent-helper.socket etcd-agent";
+
+    private static final long MAX_JOB_POLL_MILLIS = 200;
+
     private final String program;
+    private final PrivilegedHelper helper;
     private final Duration timeout;
 
-    /** Creates an instance whose timeout applies to every call except {@link #stop}. */
+    /** Creates an instance whose timeout applies to each query. */
     public Systemctl(Duration timeout) {
         this("systemctl", timeout);
     }
 
-    /** Creates an instance that runs {@code program} instead of systemctl, for tests. */
+    /** Creates an instance that runs {@code program} for its queries, for tests. */
     public Systemctl(String program, Duration timeout) {
+        this(program, PrivilegedHelper.INSTALLED, timeout);
+    }
+
+    /** Creates an instance that also has another helper, for tests. */
+    public Systemctl(String program, PrivilegedHelper helper, Duration timeout) {
         this.program = program;
+        this.helper = helper;
         this.timeout = timeout;
     }
 
@@ -46,7 +59,7 @@ public final class Systemctl {
      */
     public Map<String, List<String>> showAll(UnitName unit, List<String> properties) throws SystemdException {
         Map<String, List<String>> values = new LinkedHashMap<>();
-        run("show", unit, List.of("--property=" + String.join(",", properties)), timeout)
+        query(unit, properties)
                 .lines()
                 .map(line -> line.split("=", 2))
                 .filter(property -> property.length == 2)
@@ -60,41 +73,75 @@ public final class Systemctl {
      * until there is a quorum.
      */
     public void start(UnitName unit) throws SystemdException {
-        run("start", unit, List.of("--no-block"), timeout);
+        request("start", unit);
     }
 
-    /** Stops a unit and waits until it is inactive. If the timeout expires, the stop job keeps running in systemd. */
+    /**
+     * Stops a unit and waits until it has no job. The unit is still active if the job was canceled. If the timeout
+     * expires, the job keeps running in systemd.
+     */
     public void stop(UnitName unit, Duration stopTimeout) throws SystemdException {
-        run("stop", unit, List.of(), stopTimeout);
+        long startNanos = System.nanoTime();
+        request("stop", unit);
+        try {
+            while (isJob(show(unit, List.of("Job")).getOrDefault("Job", ""))) {
+                Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
+                if (elapsed.compareTo(stopTimeout) > 0) {
+                    throw new SystemdException(
+                            "the stop of " + unit + " timed out after " + stopTimeout.toMillis() + " ms");
+                }
+                Thread.sleep(Math.min(elapsed.toMillis() / 10, MAX_JOB_POLL_MILLIS));
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new SystemdException("the stop of " + unit + " was interrupted", e);
+        }
     }
 
-    /** Restarts a unit and waits for the job. Restarting a timer resets its countdown. */
+    /** Returns whether a value of the property {@code Job} denotes a queued or running job. */
+    public static boolean isJob(String property) {
+        return !property.isEmpty() && !property.equals("0");
+    }
+
+    /** Verifies that this process may stop and start the unit. No earlier request can queue a job afterward. */
+    public void checkPermission(UnitName unit) throws SystemdException {
+        request("check", unit);
+    }
+
+    /** Restarts the rescue timer, which resets its countdown, and waits for the job. */
     public void restart(UnitName unit) throws SystemdException {
-        run("restart", unit, List.of(), timeout);
+        request("restart", unit);
     }
 
     /** Resets the unit's failed state and start rate limit, either of which can prevent a start. */
     public void resetFailed(UnitName unit) throws SystemdException {
-        run("reset-failed", unit, List.of(), timeout);
+        request("reset-failed", unit);
     }
 
-    private String run(String verb, UnitName unit, List<String> options, Duration commandTimeout)
-            throws SystemdException {
-        List<String> argv = new ArrayList<>(List.of(program, "--no-ask-password", "--no-pager", verb));
-        argv.addAll(options);
-        argv.addAll(List.of("--", unit.value()));
+    private void request(String verb, UnitName unit) throws SystemdException {
+        String output;
+        try {
+            output = helper.send(verb, unit);
+        } catch (IOException e) {
+            throw new SystemdException(
+                    "cannot reach the helper that starts and stops units (" + e.getMessage() + ")", e);
+        }
+        if (!("\n" + output).endsWith("\nok\n")) {
+            throw Failure.explain(verb, unit, output);
+        }
+    }
+
+    private String query(UnitName unit, List<String> properties) throws SystemdException {
+        List<String> argv = List.of(
+                program, "--no-pager", "show", "--property=" + String.join(",", properties), "--", unit.value());
         Command.Result result;
         try {
-            result = new Command(argv, commandTimeout).run();
+            result = new Command(argv, timeout).run();
         } catch (IOException e) {
             throw new SystemdException("systemctl failed: " + e.getMessage(), e);
         }
         if (!result.succeeded()) {
-            String message = Failure.of(result)
-                    .messageFormat
-                    .formatted(verb, unit, System.getProperty("user.name", "this user"));
-            throw new SystemdException(
-                    message + " (exit " + result.exitStatus() + ": " + result.firstErrorLine() + ")");
+            throw Failure.explain("show", unit, result.stderr());
         }
         return result.stdout();
     }
@@ -105,15 +152,11 @@ public final class Systemctl {
                 "System has not been booted with systemd|Failed to connect to .*bus|Failed to get D-Bus connection"
                         + "|Connection timed out",
                 "cannot %1$s %2$s: systemd is not running or its bus is not responding"),
-        ACCESS_DENIED(
-                "Interactive authentication required|Access denied|Permission denied|Not authorized",
-                "user %3$s is not authorized to %1$s %2$s. Check that polkit is running (systemctl status polkit) and"
-                        + " regenerate the polkit rule (/usr/lib/etcd-agent/etcd-agent-adapt)"),
         MASKED("is masked", "cannot %1$s %2$s: the unit is masked. To unmask it, run: systemctl unmask '%2$s'"),
         NOT_FOUND(
                 "not found|not loaded",
                 "cannot %1$s %2$s: unit not found. To list all units, run 'systemctl list-units --all'"),
-        OTHER("", "systemctl %1$s %2$s failed");
+        OTHER("", "cannot %1$s %2$s");
 
         private final Pattern stderrPattern;
         private final String messageFormat;
@@ -123,12 +166,13 @@ public final class Systemctl {
             this.messageFormat = messageFormat;
         }
 
-        static Failure of(Command.Result result) {
-            return Stream.of(values())
-                    .filter(failure ->
-                            failure.stderrPattern.matcher(result.stderr()).find())
+        static SystemdException explain(String verb, UnitName unit, String output) {
+            Failure failure = Stream.of(values())
+                    .filter(candidate -> candidate.stderrPattern.matcher(output).find())
                     .findFirst()
                     .orElse(OTHER);
+            return new SystemdException(failure.messageFormat.formatted(verb, unit) + " ("
+                    + output.lines().findFirst().orElse("no message") + ")");
         }
     }
 }

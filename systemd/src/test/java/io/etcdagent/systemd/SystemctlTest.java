@@ -7,8 +7,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -24,8 +26,12 @@ class SystemctlTest {
     @TempDir
     Path directory;
 
+    private Systemctl systemctl(String script, PrivilegedHelper helper) throws Exception {
+        return new Systemctl(StubScript.write(directory.resolve("systemctl"), script), helper, TIMEOUT);
+    }
+
     private Systemctl systemctl(String script) throws Exception {
-        return new Systemctl(StubScript.write(directory.resolve("systemctl"), script), TIMEOUT);
+        return systemctl(script, (verb, unit) -> "ok\n");
     }
 
     @Test
@@ -56,52 +62,51 @@ class SystemctlTest {
     }
 
     @Test
-    void commands_areNonInteractiveAndEndWithUnit() throws Exception {
-        Path calls = directory.resolve("calls");
-        Systemctl systemctl = systemctl("echo \"$*\" >>'" + calls + "'");
+    void changes_areSentToHelper() throws Exception {
+        List<String> requests = new ArrayList<>();
+        Systemctl systemctl = systemctl(":", (verb, unit) -> {
+            requests.add(verb + " " + unit);
+            return "Warning: The unit file changed on disk.\nok\n";
+        });
 
-        systemctl.show(ETCD, List.of("ActiveState", "MainPID"));
         systemctl.start(ETCD);
         systemctl.stop(ETCD, TIMEOUT);
         systemctl.restart(ETCD);
         systemctl.resetFailed(ETCD);
+        systemctl.checkPermission(ETCD);
 
         assertEquals(
-                List.of(
-                        "--no-ask-password --no-pager show --property=ActiveState,MainPID -- etcd.service",
-                        "--no-ask-password --no-pager start --no-block -- etcd.service",
-                        "--no-ask-password --no-pager stop -- etcd.service",
-                        "--no-ask-password --no-pager restart -- etcd.service",
-                        "--no-ask-password --no-pager reset-failed -- etcd.service"),
-                Files.readAllLines(calls));
+                Stream.of("start", "stop", "restart", "reset-failed", "check")
+                        .map(verb -> verb + " etcd.service")
+                        .toList(),
+                requests);
     }
 
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
             value = {
-                "Failed to stop etcd.service: Interactive authentication required. | is not authorized to stop",
-                "Failed to stop etcd.service: Access denied                        | is not authorized to stop",
+                "the helper refuses this request: the unit is not allowed          | cannot stop etcd.service",
                 "Failed to start etcd.service: Unit etcd.service not found.        | etcd.service: unit not found",
                 "Failed to stop etcd.service: Unit etcd.service not loaded.        | etcd.service: unit not found",
                 "Failed to start etcd.service: Unit etcd.service is masked.        | systemctl unmask 'etcd.service'",
                 "System has not been booted with systemd as init system (PID 1).   | systemd is not running",
                 "Failed to connect to bus: Permission denied                       | systemd is not running",
-                "Job for etcd.service canceled.                                    | systemctl stop etcd.service failed",
+                "Job for etcd.service canceled.                                    | cannot stop etcd.service",
             })
     void stop_failure_includesExplanationAndStderr(String stderr, String expectedMessage) throws Exception {
-        Systemctl systemctl = systemctl("echo '" + stderr + "' >&2; echo 'See ...' >&2; exit 4");
+        Systemctl systemctl = systemctl(":", (verb, unit) -> stderr + "\nSee the book\n");
 
         String message = assertThrows(SystemdException.class, () -> systemctl.stop(ETCD, TIMEOUT))
                 .toString();
 
         assertTrue(message.contains(expectedMessage), message);
-        assertTrue(message.endsWith(" (exit 4: " + stderr + ")"), message);
+        assertTrue(message.endsWith(" (" + stderr + ")"), message);
     }
 
     @Test
-    void stop_timeout_throws() throws Exception {
-        Systemctl systemctl = systemctl("exec sleep 600");
+    void stop_jobNeverEnds_timesOut() throws Exception {
+        Systemctl systemctl = systemctl("echo Job=17");
 
         String message = assertThrows(SystemdException.class, () -> systemctl.stop(ETCD, Duration.ofMillis(200)))
                 .toString();

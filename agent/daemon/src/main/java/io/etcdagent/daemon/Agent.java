@@ -478,7 +478,7 @@ public final class Agent implements AutoCloseable {
                 new RestoredData(
                         config.member(),
                         config.backups().directory(),
-                        platform.etcdSearchPath(),
+                        platform.etcdSearchPath(config.deployment()),
                         platform.processLauncher()),
                 new DataInspector(this::settings, connections, keys, rollbacks::highWaterMark),
                 new PeerCheck(this::discoverSettings, platform.network(), time),
@@ -658,7 +658,7 @@ public final class Agent implements AutoCloseable {
 
     /** Asks systemd, because the settings of the next start apply as soon as etcd is down. */
     private Optional<LocalMember> discoverSettings() {
-        return platform.discover(config.unit()).member().or(config::member);
+        return platform.discover(config.deployment()).member().or(config::member);
     }
 
     private URI endpoint() {
@@ -666,7 +666,7 @@ public final class Agent implements AutoCloseable {
     }
 
     private NextStart readNextStart() throws UnitException {
-        return platform.readNextStart(config.unit());
+        return platform.readNextStart(config.deployment());
     }
 
     /** Omits an address that this host no longer has, because another host may be using it. */
@@ -680,7 +680,7 @@ public final class Agent implements AutoCloseable {
 
     private Supplier<OptionalLong> freeDiskSpace() {
         return DiskSpaceReports.meter(
-                config.member().map(member -> member.settings().dataDirectory().value()));
+                () -> settings().map(member -> member.settings().dataDirectory().value()));
     }
 
     /** Returns the quota of the running etcd, falling back to the configured quota. */
@@ -689,7 +689,7 @@ public final class Agent implements AutoCloseable {
         if (runningQuota.isPresent()) {
             return runningQuota;
         }
-        return platform.discover(config.unit())
+        return platform.discover(config.deployment())
                 .member()
                 .map(LocalMember::quotaBytes)
                 .orElse(OptionalLong.empty());

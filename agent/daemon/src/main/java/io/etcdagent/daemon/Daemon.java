@@ -14,10 +14,7 @@ import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.decision.nextstart.HostPreflight;
 import io.etcdagent.daemon.etcd.client.ClientTls;
-import io.etcdagent.daemon.etcd.client.Credentials;
 import io.etcdagent.daemon.etcd.client.EtcdLogin;
-import io.etcdagent.daemon.etcd.client.GrpcConnections;
-import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.host.files.StateDirectory;
 import io.etcdagent.daemon.host.systemd.BootId;
@@ -87,13 +84,10 @@ final class Daemon implements AutoCloseable {
         EtcdUnit unit = platform.createUnit(config, stateDirectory);
         threads = new ThreadPools();
         tls = config.tls().map(files -> new ClientTls(files, time::nanos));
-        Credentials credentials = new Credentials(
-                config.login(),
-                config.tls().flatMap(TlsFiles::cert),
-                config.keys().prefix());
         ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
         host = new Agent.Host(
-                new NodeIdentity(readHostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
+                new NodeIdentity(
+                        readHostName(), version, unit.name(), platform.unitKind(config), unit.manualCommands()),
                 unit,
                 platform.createHooks(config, stateDirectory),
                 platform.createBackupHooks(config, stateDirectory, time),
@@ -101,13 +95,7 @@ final class Daemon implements AutoCloseable {
                 platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
                 BootId::read,
                 platform.createOperationStore(stateDirectory),
-                new GrpcConnections(
-                        threads.eventLoop,
-                        threads.socketType,
-                        threads.probeExecutor,
-                        tls,
-                        credentials,
-                        () -> configTracker.current().endpoint()),
+                threads.connect(config, tls, () -> configTracker.current().endpoint()),
                 tls,
                 threads.probeExecutor,
                 platform.notifyEnvironment().socket().isPresent(),

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
 import io.etcdagent.daemon.host.systemd.JournalLogFormatter;
@@ -52,7 +53,7 @@ public final class Main {
             Query the agent with etcd-agentctl, or with: curl --unix-socket SOCKET http://agent/v1/health
 
               --check-config   Print each setting with its value and source, the discovered etcd
-                               configuration, and any problems. Reads /etc/default/etcd-agent.
+                               configuration, and any problems. Reads /etc/default/etcd-agent, and connects to etcd.
                                When run as root, switches to etcd's user for the checks.
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
               --version        Print the version.
@@ -70,8 +71,8 @@ public final class Main {
             Exit status:
               0  Stopped by a signal, or the check passed (possibly with warnings).
               1  The agent could not start.
-              2  Invalid usage or configuration. Also returned by --check-config if the agent cannot
-                 connect to etcd, or if etcd would fail to restart.
+              2  Invalid usage or configuration. Also returned by --check-config if etcd rejects the
+                 agent, if the agent cannot control etcd, or if etcd would fail to restart.
              78  With --check-start: etcd must not be started.""";
 
     private final Map<String, String> environment;
@@ -159,7 +160,7 @@ public final class Main {
         } catch (IOException e) {
             return fail(EXIT_USAGE, "cannot read " + file + ": " + e.getMessage());
         }
-        Optional<UnitName> unit = ConfigReport.unit(values);
+        Optional<UnitName> unit = ConfigReport.deployment(values).flatMap(Deployment::unit);
         Optional<Command.Result> result;
         try {
             result = unit.isEmpty() ? Optional.empty() : platform.rerunAsEtcdUser(unit.get(), exportsUnitFiles);
@@ -180,12 +181,14 @@ public final class Main {
 
     private int checkConfig(ConfigReport report) {
         List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
-        RestoredData.findRestoreTool(platform.etcdSearchPath())
+        report.config()
+                .flatMap(config -> RestoredData.findRestoreTool(platform.etcdSearchPath(config.deployment())))
                 .flatMap(platform.processLauncher()::blocker)
                 .map(reason -> "A rebuild would be refused: " + reason + ".")
                 .ifPresent(text -> findings.add(new PreflightFinding(Kind.NOT_CHECKED, text, ProcessLauncher.REMEDY)));
         ConfigReport checkedReport = report.withCertificates(Clock.systemUTC())
                 .withFileChecks()
+                .withProblems(report.config().map(platform::checkAccess).orElse(List.of()))
                 .withPreflight(new PreflightReport(findings));
         checkedReport.print(out);
         checkedReport.errors().forEach(error -> err.println("etcd-agent: " + error));

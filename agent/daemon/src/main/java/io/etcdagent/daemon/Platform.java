@@ -7,8 +7,15 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.decision.nextstart.EtcdProcessInfo;
 import io.etcdagent.daemon.decision.nextstart.HostPreflight;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.files.ReadAccess;
@@ -20,9 +27,11 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.SystemdHooks;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnmanagedUnit;
 import io.etcdagent.daemon.host.systemd.UnprivilegedCheck;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
@@ -48,6 +57,7 @@ public class Platform {
 
     private static final UnitName RESCUE_TIMER = new UnitName("etcd-agent-rescue.timer");
     private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
     /** Returns the environment file of the agent's service. */
     Path defaultsFile() {
@@ -60,17 +70,17 @@ public class Platform {
     }
 
     /** Reads the configuration of the local member from its unit. */
-    protected EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
-        return discovery().discover(unit);
+    protected EtcdDiscovery.DiscoveryResult discover(Deployment deployment) {
+        return discovery().discover(deployment);
     }
 
     /** Reads the command and settings of the unit's next start. Callers may execute the program in that command. */
-    protected NextStart readNextStart(UnitName unit) throws UnitException {
-        NextStart nextStart = discovery().readNextStart(unit);
+    protected NextStart readNextStart(Deployment deployment) throws UnitException {
+        NextStart nextStart = discovery().readNextStart(deployment);
         // The unit's user may have changed since etcd-agent-adapt ran, and that user may be able to replace the
         // program.
         if (nextStart.user().isPresent() && isRoot()) {
-            throw new UnitException("the agent runs as root, but " + unit + " runs as "
+            throw new UnitException("the agent runs as root, but " + nextStart.unit() + " runs as "
                     + nextStart.user().get()
                     + ". Run '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
         }
@@ -116,8 +126,14 @@ public class Platform {
      * @param sandboxedPaths the directories that the sandbox may hide from this process
      */
     protected Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
+        if (config.deployment().unit().isEmpty()) {
+            return cluster -> new PreflightReport(List.of(new PreflightFinding(
+                    PreflightFinding.Kind.NOT_CHECKED,
+                    "Without a unit, etcd's next start is not checked.",
+                    List.of())));
+        }
         return new HostPreflight(
-                () -> readNextStart(config.unit()),
+                () -> readNextStart(config.deployment()),
                 config.stateDirectory(),
                 config.tls().map(TlsFiles::ca),
                 sandboxedPaths,
@@ -126,12 +142,53 @@ public class Platform {
     }
 
     EtcdUnit createUnit(AgentConfig config, StateDirectory stateDirectory) throws IOException, UnitException {
-        return new SystemdUnit(config.unit(), RESCUE_TIMER);
+        return config.deployment()
+                .unit()
+                .<EtcdUnit>map(unit -> new SystemdUnit(unit, RESCUE_TIMER))
+                .orElseGet(() -> new UnmanagedUnit(discovery()::findProcess));
+    }
+
+    /** Tries what the agent needs to do: to control etcd's unit, and to read its own keys. */
+    List<ConfigProblem> checkAccess(AgentConfig config) {
+        List<ConfigProblem> problems = new ArrayList<>();
+        try {
+            if (config.deployment().unit().isPresent()) {
+                new Systemctl(SYSTEMCTL_TIMEOUT)
+                        .checkPermission(config.deployment().unit().get());
+            }
+        } catch (SystemdException e) {
+            problems.add(ConfigProblem.blocking(
+                    "The agent cannot stop or start etcd: " + e.getMessage(),
+                    "Run: " + Systemctl.HELPER_REPAIR_COMMAND));
+        }
+        checkConnection(config).ifPresent(problems::add);
+        return problems;
+    }
+
+    /** Only a rejection is a problem of the settings. etcd may just be down, or have no quorum. */
+    final Optional<ConfigProblem> checkConnection(AgentConfig config) {
+        try (ThreadPools threads = new ThreadPools();
+                EtcdConnections connections = threads.connect(
+                        config, config.tls().map(files -> new ClientTls(files, time()::nanos)), config::endpoint)) {
+            connections.get(config.endpoint()).get(config.keys().disruption(), CONNECT_TIMEOUT);
+            return Optional.empty();
+        } catch (EtcdException e) {
+            String message = "Cannot read the agent's keys from " + config.endpoint() + ": " + e.getMessage();
+            if (e.tlsFailure().isPresent()) {
+                return Optional.of(ConfigProblem.blocking(
+                        message, "Check ETCD_AGENT_CACERT, ETCD_AGENT_CERT and ETCD_AGENT_KEY in " + defaultsFile()));
+            }
+            return Optional.of(
+                    e.kind() == EtcdException.Kind.PERMISSION_DENIED
+                            ? ConfigProblem.blocking(message)
+                            : ConfigProblem.warning(
+                                    message, "If etcd is serving, check ETCD_AGENT_ENDPOINT in " + defaultsFile()));
+        }
     }
 
     /** Returns the kind of unit that runs etcd, as reported by the API. */
-    String unitKind() {
-        return "systemd";
+    String unitKind(AgentConfig config) {
+        return config.deployment().unit().isPresent() ? "systemd" : NodeIdentity.NO_UNIT;
     }
 
     /**
@@ -142,18 +199,28 @@ public class Platform {
 
     /** Creates the hooks that run while etcd is stopped. */
     Hooks createHooks(AgentConfig config, StateDirectory stateDirectory) throws UnitException {
-        return new SystemdHooks(HookType.RESTART, config.unit());
+        return new SystemdHooks(HookType.RESTART, config.deployment().unit());
     }
 
     /** Creates the hooks that run after each backup. */
     BackupHooks createBackupHooks(AgentConfig config, StateDirectory stateDirectory, Time time) throws UnitException {
-        return new BackupHooks(HookType.BACKUP.directory(), new SystemdHooks(HookType.BACKUP, config.unit()), time);
+        return new BackupHooks(
+                HookType.BACKUP.directory(),
+                new SystemdHooks(HookType.BACKUP, config.deployment().unit()),
+                time);
     }
 
-    /** Returns the directories that are searched for etcd's binaries. */
-    protected List<Path> etcdSearchPath() {
-        return Stream.of(System.getenv().getOrDefault("PATH", "/usr/bin").split(":", -1))
-                .map(Path::of)
+    /** Returns the directories that are searched for etcd's tools. A host command's directory comes first. */
+    protected List<Path> etcdSearchPath(Deployment deployment) {
+        return Stream.concat(
+                        deployment.hostCommand().stream()
+                                .limit(1)
+                                .map(program ->
+                                        Path.of(program).resolveSibling(".").normalize()),
+                        Stream.of(System.getenv()
+                                        .getOrDefault("PATH", "/usr/bin")
+                                        .split(":", -1))
+                                .map(Path::of))
                 .toList();
     }
 

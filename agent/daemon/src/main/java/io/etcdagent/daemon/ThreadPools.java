@@ -1,16 +1,24 @@
 package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.api.http.HttpServer;
-import io.netty.channel.Channel;
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.Credentials;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.GrpcConnections;
+import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
 import io.netty.channel.epoll.EpollSocketChannel;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import java.net.URI;
+import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -26,9 +34,6 @@ final class ThreadPools implements AutoCloseable {
     /** Runs socket I/O and timers. Tasks must not block. */
     final EventLoopGroup eventLoop =
             new MultiThreadIoEventLoopGroup(1, new DefaultThreadFactory("io", true), EpollIoHandler.newFactory());
-
-    /** The channel type that matches {@link #eventLoop}. */
-    final Class<? extends Channel> socketType = EpollSocketChannel.class;
 
     /** Runs parallel requests to members. */
     final ExecutorService probeExecutor = newCachedPool("probe");
@@ -47,6 +52,15 @@ final class ThreadPools implements AutoCloseable {
     private static ExecutorService newCachedPool(String name) {
         return new ThreadPoolExecutor(
                 0, MAX_THREADS, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), new DefaultThreadFactory(name, true));
+    }
+
+    /** Creates the connections to etcd, which run on these threads. */
+    EtcdConnections connect(AgentConfig config, Optional<ClientTls> tls, Supplier<URI> localEndpoint) {
+        Credentials credentials = new Credentials(
+                config.login(),
+                config.tls().flatMap(TlsFiles::cert),
+                config.keys().prefix());
+        return new GrpcConnections(eventLoop, EpollSocketChannel.class, probeExecutor, tls, credentials, localEndpoint);
     }
 
     @Override

@@ -5,6 +5,8 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
 import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
@@ -69,12 +71,12 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    protected EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
+    protected EtcdDiscovery.DiscoveryResult discover(Deployment deployment) {
         return ChildProcessDiscovery.discover(binary, environmentFile, stateDirectory);
     }
 
     @Override
-    protected NextStart readNextStart(UnitName unit) throws UnitException {
+    protected NextStart readNextStart(Deployment deployment) throws UnitException {
         return ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory);
     }
 
@@ -111,7 +113,12 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    String unitKind() {
+    List<ConfigProblem> checkAccess(AgentConfig config) {
+        return checkConnection(config).stream().toList();
+    }
+
+    @Override
+    String unitKind(AgentConfig config) {
         return "child-process";
     }
 
@@ -157,14 +164,14 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    protected List<Path> etcdSearchPath() {
+    protected List<Path> etcdSearchPath(Deployment deployment) {
         List<Path> directories = new ArrayList<>();
         try {
             directories.add(binary.toRealPath().resolveSibling("."));
         } catch (IOException ignored) {
             // A missing binary is reported when etcd is started.
         }
-        directories.addAll(super.etcdSearchPath());
+        directories.addAll(super.etcdSearchPath(deployment));
         return directories;
     }
 }

@@ -3,8 +3,10 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.UnitName;
@@ -40,7 +42,12 @@ class MainTest {
         }
 
         @Override
-        protected EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
+        List<ConfigProblem> checkAccess(AgentConfig config) {
+            return List.of();
+        }
+
+        @Override
+        protected EtcdDiscovery.DiscoveryResult discover(Deployment deployment) {
             return EtcdDiscovery.DiscoveryResult.unknown(
                     List.of(ConfigProblem.blocking("etcd not found", "Install it")));
         }

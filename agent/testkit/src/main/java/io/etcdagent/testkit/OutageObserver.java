@@ -71,7 +71,7 @@ public final class OutageObserver implements AutoCloseable {
                 .map(host -> new MemberTracker(
                         host.name(),
                         Optional.empty(),
-                        () -> RunningProcess.findInPidNamespace(host.initPidFile(), "etcd"),
+                        () -> RunningProcess.findInNetwork(host.initPidFile(), "etcd"),
                         new MetricsClient(host.metrics())::isHealthy))
                 .toList());
     }

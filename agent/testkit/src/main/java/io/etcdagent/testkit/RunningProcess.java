@@ -53,22 +53,22 @@ record RunningProcess(long pid, long startTicks) {
     }
 
     /**
-     * Finds a process by name in the PID namespace of another process (pid_namespaces(7)).
+     * Finds a process by name in the network namespace of another process, which a container may share with its host.
      *
      * @param pidFile contains the PID of the other process; absent while it is not running
      */
-    static Optional<RunningProcess> findInPidNamespace(Path pidFile, String name) {
-        Optional<Path> namespace = readFile(pidFile).flatMap(pid -> pidNamespace(Path.of("/proc", pid.strip())));
+    static Optional<RunningProcess> findInNetwork(Path pidFile, String name) {
+        Optional<Path> namespace = readFile(pidFile).flatMap(pid -> networkNamespace(Path.of("/proc", pid.strip())));
         if (namespace.isEmpty()) {
             return Optional.empty();
         }
-        return find(name, directory -> pidNamespace(directory).equals(namespace)).stream()
+        return find(name, directory -> networkNamespace(directory).equals(namespace)).stream()
                 .findFirst();
     }
 
-    private static Optional<Path> pidNamespace(Path process) {
+    private static Optional<Path> networkNamespace(Path process) {
         try {
-            return Optional.of(Files.readSymbolicLink(process.resolve("ns/pid")));
+            return Optional.of(Files.readSymbolicLink(process.resolve("ns/net")));
         } catch (IOException e) {
             return Optional.empty();
         }

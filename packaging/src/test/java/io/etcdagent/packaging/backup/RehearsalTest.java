@@ -25,8 +25,11 @@ class RehearsalTest {
     @TempDir
     Path directory;
 
+    /** Without "#!", the stub passes for a binary, and the shell still runs it. */
+    private String etcd = "exec sleep 60\n";
+
     private String runRehearsal(String request) throws IOException {
-        Commands.writeScript(directory.resolve("etcd"), "exec sleep 60");
+        assertTrue(Files.writeString(directory.resolve("etcd"), etcd).toFile().setExecutable(true));
         Commands.writeScript(directory.resolve("etcdctl"), "echo 'Error: etcdserver: user name is empty' >&2; exit 1");
         Commands.writeScript(directory.resolve("etcdutl"), ":");
         Commands.writeScript(directory.resolve("etcd-agentctl"), "echo 777");
@@ -47,6 +50,15 @@ class RehearsalTest {
         runRehearsal(BACKUP + " 5 777");
 
         assertTrue(Files.exists(directory.resolve("done")));
+    }
+
+    @Test
+    void rehearsal_etcdIsWrapper_failsWithoutRunningIt() {
+        etcd = "#!/bin/sh\ntouch " + directory.resolve("ran") + "\nexec sleep 60\n";
+
+        assertThrows(IllegalStateException.class, () -> runRehearsal(BACKUP + " 5 777"));
+
+        assertFalse(Files.exists(directory.resolve("ran")));
     }
 
     @ParameterizedTest

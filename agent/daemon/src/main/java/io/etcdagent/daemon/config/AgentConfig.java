@@ -5,10 +5,10 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.etcd.client.EtcdLogin;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
-import io.etcdagent.systemd.UnitName;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.file.Path;
@@ -35,7 +35,7 @@ public record AgentConfig(
         URI endpoint,
         Optional<TlsFiles> tls,
         Optional<EtcdLogin> login,
-        UnitName unit,
+        Deployment deployment,
         Duration healthInterval,
         Duration verifyTimeout,
         Duration hookTimeout,

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.etcd.client.EtcdLogin;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.observation.resources.Check;
@@ -77,7 +78,7 @@ final class ConfigParser {
                 endpoint.orElse(URI.create("http://invalid")),
                 tls(),
                 login(),
-                unit(),
+                deployment(),
                 seconds(Setting.HEALTH_INTERVAL),
                 seconds(Setting.VERIFY_TIMEOUT),
                 seconds(Setting.HOOK_TIMEOUT),
@@ -97,13 +98,25 @@ final class ConfigParser {
         return endpoint.isPresent() && errors.isEmpty() ? Optional.of(config) : Optional.empty();
     }
 
-    /** Parses only the unit name, which is needed for discovery before the other settings can be resolved. */
-    UnitName unit() {
-        return parse(
-                Setting.UNIT,
-                UnitName::new,
-                "the full name of a systemd unit, such as etcd.service",
-                new UnitName("etcd.service"));
+    /** Parses only the settings that discovery needs, before the others can be resolved. */
+    Deployment deployment() {
+        return new Deployment(
+                parse(
+                        Setting.UNIT,
+                        name -> name.equals("none") ? Optional.empty() : Optional.of(new UnitName(name)),
+                        "none or the full name of a systemd unit, such as etcd.service",
+                        Optional.empty()),
+                parseOptional(
+                                Setting.ETCD_COMMAND,
+                                ConfigParser::parseEtcdCommand,
+                                "an absolute path that ends in /etcd, followed by any flags")
+                        .orElse(List.of()));
+    }
+
+    private static List<String> parseEtcdCommand(String text) {
+        List<String> argv = List.of(text.strip().split("\\s+"));
+        require(argv.get(0).matches("/(.*/)?etcd"), text);
+        return argv;
     }
 
     private Optional<TlsFiles> tls() {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.EtcdLogin;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
@@ -16,7 +17,6 @@ import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.tls.TlsFilesException;
-import io.etcdagent.systemd.UnitName;
 import java.io.PrintStream;
 import java.net.URI;
 import java.nio.file.Path;
@@ -51,53 +51,54 @@ public record ConfigReport(
     /**
      * Resolves and validates the settings.
      *
-     * @param discovery reads etcd's settings from the given unit; not called if the unit name is invalid
+     * @param discovery reads etcd's settings in the given deployment; not called if that is invalid
      */
     public static ConfigReport of(
-            SettingValues explicitValues, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
-        EtcdDiscovery.DiscoveryResult discoveryResult =
-                unit(explicitValues).map(discovery).orElseGet(() -> EtcdDiscovery.DiscoveryResult.unknown(List.of()));
+            SettingValues explicitValues, Function<Deployment, EtcdDiscovery.DiscoveryResult> discovery) {
+        EtcdDiscovery.DiscoveryResult discoveryResult = deployment(explicitValues)
+                .map(discovery)
+                .orElseGet(() -> EtcdDiscovery.DiscoveryResult.unknown(List.of()));
         SettingValues values = explicitValues.withMember(discoveryResult.member());
         ConfigParser parser = new ConfigParser(values);
         Optional<AgentConfig> config = parser.parseConfig();
         return new ConfigReport(values, parser.errors(), config, discoveryResult, discoveryResult.problems());
     }
 
-    /** Returns the etcd unit, or empty if its name is invalid. */
-    public static Optional<UnitName> unit(SettingValues values) {
+    /** Returns how etcd runs, or empty if those settings are invalid. */
+    public static Optional<Deployment> deployment(SettingValues values) {
         ConfigParser parser = new ConfigParser(values);
-        UnitName unit = parser.unit();
-        return parser.errors().isEmpty() ? Optional.of(unit) : Optional.empty();
+        Deployment deployment = parser.deployment();
+        return parser.errors().isEmpty() ? Optional.of(deployment) : Optional.empty();
+    }
+
+    /** Returns a copy with the problems added. */
+    public ConfigReport withProblems(List<ConfigProblem> additional) {
+        return new ConfigReport(
+                values,
+                errors,
+                config,
+                discoveryResult,
+                Stream.concat(problems.stream(), additional.stream()).distinct().toList());
     }
 
     /** Checks the certificates, and returns a copy with their problems added. */
     public ConfigReport withCertificates(Clock clock) {
         Instant now = clock.instant();
-        List<ConfigProblem> allProblems = new ArrayList<>(problems);
+        List<ConfigProblem> allProblems = new ArrayList<>();
         config.ifPresent(agentConfig -> {
             allProblems.addAll(checkEtcdCertificates(agentConfig, now));
             agentConfig
                     .tlsListener()
                     .ifPresent(listener -> allProblems.addAll(checkListenerCertificates(listener, now)));
         });
-        return new ConfigReport(
-                values,
-                errors,
-                config,
-                discoveryResult,
-                allProblems.stream().distinct().toList());
+        return withProblems(allProblems);
     }
 
     /** Returns a copy with the preflight findings added. */
     public ConfigReport withPreflight(PreflightReport preflight) {
-        Stream<ConfigProblem> findings = preflight.findings().stream()
-                .map(finding -> new ConfigProblem(finding.blocksRestart(), finding.message(), finding.remedy()));
-        return new ConfigReport(
-                values,
-                errors,
-                config,
-                discoveryResult,
-                Stream.concat(problems.stream(), findings).toList());
+        return withProblems(preflight.findings().stream()
+                .map(finding -> new ConfigProblem(finding.blocksRestart(), finding.message(), finding.remedy()))
+                .toList());
     }
 
     private static String currentUser() {
@@ -164,10 +165,7 @@ public record ConfigReport(
                         "This check runs as " + currentUser() + ", but the agent runs as " + user
                                 + ", so file permissions may differ",
                         "Run: sudo etcd-agent --check-config"));
-        List<ConfigProblem> allProblems = Stream.of(problems.stream(), fileProblems, userMismatch)
-                .flatMap(stream -> stream)
-                .toList();
-        return new ConfigReport(values, errors, config, discoveryResult, allProblems);
+        return withProblems(Stream.concat(fileProblems, userMismatch).toList());
     }
 
     private static Optional<ConfigProblem> checkTlsFiles(TlsFiles files) {

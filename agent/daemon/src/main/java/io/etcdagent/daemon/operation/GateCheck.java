@@ -12,11 +12,15 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.systemd.Systemctl;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -47,7 +51,29 @@ public final class GateCheck {
 
     /** Evaluates the gates of a stop or a restart that has not been submitted. */
     public List<GateView> dryRun(OperationRequest request) {
-        return checkStop(new GateStage(request, null, null, false));
+        Optional<GateView> noControl = checkControl(request.kind());
+        return checkStop(new GateStage(request, null, null, false)).stream()
+                .map(gate -> gate.is(GateId.UNIT_STATE) ? noControl.orElse(gate) : gate)
+                .toList();
+    }
+
+    /** Returns a failed gate if the operation stops or starts etcd, and the agent cannot do that. */
+    Optional<GateView> checkControl(OperationKind kind) {
+        try {
+            // The jobs that the guard permits are run by other programs.
+            if (!kind.leavesEtcdRunning() && kind != OperationKind.GUARD && kind != OperationKind.REBOOT_LOCK) {
+                localEtcd.unit().checkControl();
+            }
+            return Optional.empty();
+        } catch (UnitException e) {
+            return Optional.of(
+                    e.kind() == UnitException.Kind.UNMANAGED
+                            ? GateView.fail(GateId.UNIT_STATE, e.getMessage() + ".")
+                            : GateView.fail(
+                                    GateId.UNIT_STATE,
+                                    "The agent cannot stop or start etcd: " + e.getMessage() + ".",
+                                    new NextStep("To repair the helper", Systemctl.HELPER_REPAIR_COMMAND)));
+        }
     }
 
     /** The recheck skips the slow preflight. Later problems are caught by the preflight before the start. */

@@ -89,6 +89,7 @@ public final class Operations implements AutoCloseable {
     private final LocalEtcd localEtcd;
     private final Coordination coordination;
     private final EtcdStarter starter;
+    private final GateCheck gateCheck;
     private final Hooks hooks;
     private final BootIdSource bootIdSource;
     private final Function<OperationKind, OperationSpec> specs;
@@ -130,6 +131,7 @@ public final class Operations implements AutoCloseable {
         this.localEtcd = services.localEtcd();
         this.coordination = services.coordination();
         this.starter = services.lifecycle().starter();
+        this.gateCheck = services.gates();
         this.hooks = services.hookRunner().hooks();
         this.bootIdSource = bootIdSource;
         this.specs = specs;
@@ -251,7 +253,7 @@ public final class Operations implements AutoCloseable {
                 + time.randomUuid().toString().substring(0, 8);
     }
 
-    /** Refuses a request that is invalid regardless of the state of the node. May block on systemd. */
+    /** Refuses a request that is invalid regardless of the state of the cluster. May block on systemd. */
     private void validate(OperationRequest request) throws RequestRefusedException {
         OperationKind kind = request.kind();
         List<String> overridable = GateId.overridableNames(kind);
@@ -264,6 +266,11 @@ public final class Operations implements AutoCloseable {
                                         : "Overridable gates: " + String.join(", ", overridable));
                 throw new RequestRefusedException(Reason.UNSUPPORTED, notice);
             }
+        }
+        Optional<GateView> noControl = gateCheck.checkControl(kind);
+        if (noControl.isPresent()) {
+            throw new RequestRefusedException(
+                    OperationResult.abortSummary(kind, OperationState.REFUSED), List.of(noControl.get()));
         }
         String hook = request.hook();
         if (hook == null) {
@@ -511,6 +518,9 @@ public final class Operations implements AutoCloseable {
     // The worker thread
 
     private void runWorker() {
+        // A request of the previous agent process may still be on its way to systemd. The check waits for it, so that
+        // it cannot take effect after crash recovery has read the state of a unit.
+        gateCheck.checkControl(OperationKind.RESTART).ifPresent(gate -> log.warn("{}", gate.evidence()));
         try {
             while (true) {
                 heartbeat.recordProgress();

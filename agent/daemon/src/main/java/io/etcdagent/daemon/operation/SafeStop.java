@@ -347,8 +347,8 @@ public final class SafeStop {
      *
      * <p>A frozen agent cannot leave etcd down. The final gate check ends within a minute of arming the timer, which is
      * at least four minutes before the timer elapses. If the agent freezes after that check, systemd's watchdog kills
-     * the agent and its systemctl processes within those four minutes (WatchdogSec=, WatchdogSignal= and
-     * KillMode=control-group in etcd-agent.service). If the whole machine was paused, the timer and the watchdog are
+     * the agent within those four minutes (WatchdogSec= and WatchdogSignal= in etcd-agent.service), and a request to
+     * the helper ends within seconds. If the whole machine was paused, the timer and the watchdog are
      * due at the same time. If the agent still stops etcd in that case, this method detects the expired deadline and
      * immediately re-arms the timer.
      *

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.etcd.client.EtcdLogin;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.host.certificates.CertificateNames.Kind;
 import io.etcdagent.daemon.observation.resources.Check;
@@ -58,6 +59,7 @@ class AgentConfigTest {
                 invalid(Setting.KEY, "key.pem"),
                 invalid(Setting.ETCD_PASSWORD_FILE, "password"),
                 invalid(Setting.UNIT, "etcd", "etc*.service"),
+                invalid(Setting.ETCD_COMMAND, "etcd", "/usr/bin/docker run etcd"),
                 invalid(Setting.HOOK_TIMEOUT, "0"),
                 invalid(Setting.HEALTH_INTERVAL, "0", "5min", "1.5", "500ms"),
                 invalid(Setting.VERIFY_TIMEOUT, "86401", "2d", "-1"),
@@ -99,7 +101,7 @@ class AgentConfigTest {
                         URI.create("http://127.0.0.1:2379"),
                         Optional.empty(),
                         Optional.empty(),
-                        new UnitName("etcd.service"),
+                        new Deployment(Optional.of(new UnitName("etcd.service")), List.of()),
                         Duration.ofSeconds(5),
                         Duration.ofSeconds(300),
                         Duration.ofSeconds(600),
@@ -159,7 +161,7 @@ class AgentConfigTest {
                                 Optional.of(Path.of("/pki/cert.pem")),
                                 Optional.of(Path.of("/pki/key.pem")))),
                         Optional.of(new EtcdLogin("agent", Path.of("/etc/etcd-agent/password"))),
-                        new UnitName("etcd@main.service"),
+                        new Deployment(Optional.of(new UnitName("etcd@main.service")), List.of()),
                         Duration.ofSeconds(1),
                         Duration.ofDays(1),
                         Duration.ofSeconds(30),

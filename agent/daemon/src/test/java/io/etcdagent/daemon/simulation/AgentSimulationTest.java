@@ -438,6 +438,29 @@ class AgentSimulationTest {
         Scheduler.runMany(3, AgentSimulationTest::frozenAgentScenario);
     }
 
+    /** The agent dies while its stop request is in the helper, and another member waits for its turn. */
+    static void staleStopScenario(Scheduler scheduler) {
+        Cluster cluster = new Cluster(scheduler);
+        cluster.injectFreezes = false;
+        scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
+        SimulatedHost host = cluster.hosts.get(0);
+        host.unit().delayHelper(scheduler.randomDuration(Duration.ofSeconds(1), Duration.ofSeconds(10)));
+        host.submit(cluster.random.nextBoolean() ? OperationKind.RESTART : OperationKind.STOP);
+        await(scheduler, host.unit()::isHelperBusy, "sent the stop request");
+        host.crash(Duration.ofSeconds(1));
+        cluster.hosts.get(1).submit(OperationKind.RESTART);
+        await(scheduler, () -> !host.unit().isHelperBusy(), "queued the stop");
+        scheduler.sleep(Duration.ofSeconds(60), "let the agents finish");
+        assertTrue(
+                cluster.etcd.node(host.name()).phase() == Phase.READY || cluster.hasRecord(host),
+                "etcd is down without a record");
+    }
+
+    @Test
+    void stop_requestOutlivesAgent_takesEffectBeforeCrashRecovery() {
+        Scheduler.runMany(20, AgentSimulationTest::staleStopScenario);
+    }
+
     /** Restarts one member and, during its stop, injects a fault that the random scenario rarely produces. */
     static void rareFaultsScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);

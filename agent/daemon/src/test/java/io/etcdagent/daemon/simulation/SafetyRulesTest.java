@@ -55,6 +55,7 @@ class SafetyRulesTest {
         ABORTED_RESTART,
         FROZEN_AGENT,
         RARE_FAULTS,
+        STALE_STOP,
         HARMFUL_START,
         LOCK,
         FROZEN_HOLDER,
@@ -96,6 +97,7 @@ class SafetyRulesTest {
                 case ABORTED_RESTART -> AgentSimulationTest::abortedRestartScenario;
                 case FROZEN_AGENT -> AgentSimulationTest::frozenAgentScenario;
                 case RARE_FAULTS -> AgentSimulationTest::rareFaultsScenario;
+                case STALE_STOP -> AgentSimulationTest::staleStopScenario;
                 case HARMFUL_START -> AgentSimulationTest::unsafeStartScenario;
                 case LOCK -> RestartLockSimulationTest::scenario;
                 case FROZEN_HOLDER -> RestartLockSimulationTest::frozenHolderScenario;
@@ -194,6 +196,13 @@ class SafetyRulesTest {
                     "the guard's record is kept while a job is pending",
                     Simulation.GUARD_KILLS,
                     new Mutation("operation/CrashRecovery", "return unit.hasJob() ?", "return false ?")),
+            new Rule(
+                    "crash recovery waits for the requests of the previous agent",
+                    Simulation.STALE_STOP,
+                    new Mutation(
+                            "operation/Operations",
+                            "checkControl(OperationKind.RESTART)",
+                            "checkControl(OperationKind.GUARD)")),
             new Rule(
                     "no checkpoint is written between stop and start",
                     Simulation.AGENTS,

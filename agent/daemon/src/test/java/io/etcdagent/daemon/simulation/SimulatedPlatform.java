@@ -9,6 +9,7 @@ import io.etcdagent.daemon.config.SettingValues;
 import io.etcdagent.daemon.decision.nextstart.EtcdProcessInfo;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
 import io.etcdagent.daemon.etcd.client.Network;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdCommand;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -56,8 +57,9 @@ final class SimulatedPlatform extends Platform {
 
     /** Returns the agent's configuration, based on the defaults and the discovered etcd settings. */
     ConfigReport loadConfig() {
-        UnitName unit = new UnitName(host.unit().name());
-        DiscoveryResult discovery = discover(unit);
+        Deployment deployment =
+                new Deployment(Optional.of(new UnitName(host.unit().name())), List.of());
+        DiscoveryResult discovery = discover(deployment);
         AgentConfig config = new AgentConfig(
                 path("/run/etcd-agent/agent.sock"),
                 path(SimulatedDisk.STATE_DIRECTORY),
@@ -65,7 +67,7 @@ final class SimulatedPlatform extends Platform {
                 host.agentEndpoint(),
                 Optional.empty(),
                 Optional.empty(),
-                unit,
+                deployment,
                 HEALTH_INTERVAL,
                 VERIFY_TIMEOUT,
                 HOOK_TIMEOUT,
@@ -119,7 +121,7 @@ final class SimulatedPlatform extends Platform {
     }
 
     @Override
-    protected DiscoveryResult discover(UnitName unit) {
+    protected DiscoveryResult discover(Deployment deployment) {
         Optional<NodeSettings> running = host.unit().runningSettings();
         NodeSettings settings = running.orElse(host.unit().settings());
         LocalMember member = new LocalMember(
@@ -133,10 +135,10 @@ final class SimulatedPlatform extends Platform {
     }
 
     @Override
-    protected NextStart readNextStart(UnitName unit) {
+    protected NextStart readNextStart(Deployment deployment) {
         Definition next = definition(host.unit().settings());
         return new NextStart(
-                unit.value(),
+                host.unit().name(),
                 next.command(),
                 next.settings(),
                 Optional.empty(),
@@ -144,6 +146,7 @@ final class SimulatedPlatform extends Platform {
                 new NextStart.Sources(
                         List.of(path(SimulatedDisk.UNIT_FILE)),
                         List.of(path(SimulatedDisk.SETTINGS_FILE)),
+                        Optional.empty(),
                         Optional.empty()),
                 Optional.empty(),
                 false,
@@ -162,7 +165,7 @@ final class SimulatedPlatform extends Platform {
     }
 
     @Override
-    protected List<Path> etcdSearchPath() {
+    protected List<Path> etcdSearchPath(Deployment deployment) {
         return List.of(path(SimulatedDisk.PROGRAM_DIRECTORY));
     }
 

@@ -91,6 +91,11 @@ final class SimulatedUnit implements EtcdUnit {
 
     private long stopStartsAtNanos;
 
+    /** How long the helper takes to pass a stop request on to systemd. It does so even if the agent has died. */
+    private Duration helperDelay = Duration.ZERO;
+
+    private boolean helperBusy;
+
     /** Identifies the current stop job, so that the event of a canceled one is ignored. */
     private int stopCount;
 
@@ -231,6 +236,7 @@ final class SimulatedUnit implements EtcdUnit {
         }
         poweredOff = true;
         jobWaiting = false;
+        helperBusy = false;
         timer.clear();
         autoRestartPending = false;
         stopping = false;
@@ -275,6 +281,15 @@ final class SimulatedUnit implements EtcdUnit {
         stopDelay = delay;
     }
 
+    /** Keeps the next stop request in the helper for the given time. */
+    void delayHelper(Duration delay) {
+        helperDelay = delay;
+    }
+
+    boolean isHelperBusy() {
+        return helperBusy;
+    }
+
     // Inspection
 
     /** Returns whether the host is off and will start etcd when it boots. */
@@ -285,6 +300,7 @@ final class SimulatedUnit implements EtcdUnit {
     /** Returns whether etcd was stopped, or is about to be, and has not become ready since. */
     boolean isDownAfterStop() {
         return aboutToStop
+                || helperBusy
                 || stopping
                 || isStopped()
                 || (node.epoch() == stoppedEpoch + 1 && node.phase() != Phase.READY);
@@ -309,12 +325,12 @@ final class SimulatedUnit implements EtcdUnit {
         return isStopped() && !startRequested;
     }
 
-    /** Returns whether the agent's start inhibitor is in the data directory. */
     /** Returns whether an operator has started etcd since the agent last stopped it. */
     boolean wasStartedManually() {
         return startedManually;
     }
 
+    /** Returns whether the agent's start inhibitor is in the data directory. */
     boolean isStartBlocked() {
         return dataDirectory.isBlocked();
     }
@@ -465,6 +481,14 @@ final class SimulatedUnit implements EtcdUnit {
                 restartCount);
     }
 
+    /** Unlike the real helper, only this request waits for an earlier one, so that no other can hide its absence. */
+    @Override
+    public void checkControl() {
+        if (helperBusy) {
+            scheduler.waitUntil(() -> !helperBusy, Duration.ofSeconds(15), "await the helper");
+        }
+    }
+
     @Override
     public boolean hasJob() throws UnitException {
         systemctl("show");
@@ -501,8 +525,19 @@ final class SimulatedUnit implements EtcdUnit {
             detachedState = ActiveState.INACTIVE;
             return;
         }
-        queueStop();
-        if (!scheduler.waitUntil(() -> !stopping, timeout, "await stop") || node.phase() != Phase.DOWN) {
+        if (helperDelay.isZero()) {
+            queueStop();
+        } else {
+            helperBusy = true;
+            scheduler.schedule(helperDelay, () -> {
+                if (helperBusy) {
+                    helperBusy = false;
+                    queueStop();
+                }
+            });
+            helperDelay = Duration.ZERO;
+        }
+        if (!scheduler.waitUntil(() -> !helperBusy && !stopping, timeout, "await stop") || node.phase() != Phase.DOWN) {
             throw new UnitException("etcd is still running after systemctl stop");
         }
     }

@@ -18,6 +18,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.NextStep;
@@ -51,6 +52,7 @@ public final class RepairPlanner {
 
     private static final List<Row> TABLE = List.of(
             new Row(RepairPlanner::isOperating, planner -> AWAIT),
+            new Row(RepairPlanner::needsUnit, RepairPlanner::repairWithoutAgent),
             new Row(planner -> planner.state.cluster().isSplit(), RepairPlanner::chooseCluster),
             new Row(RepairPlanner::runsRestoredCluster, RepairPlanner::acceptRestore),
             new Row(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
@@ -124,6 +126,21 @@ public final class RepairPlanner {
         // A rebuilt cluster inherits that alarm, and its verification waits until the operator has disarmed it.
         return state.intent() == Intent.OPERATING
                 && !(isServing() && otherVoters().isEmpty() && hasAlarm("CORRUPT"));
+    }
+
+    /** Returns whether the later rows would stop or start an etcd that has no unit. */
+    private boolean needsUnit() {
+        boolean fixable = state.process() != ProcessState.UNKNOWN
+                && (hasRemedy(Urgency.BLOCKING) || hasLocalFault() || hasSlowLeader());
+        return state.host().node().unitKind().equals(NodeIdentity.NO_UNIT)
+                && (state.cluster().isSplit()
+                        || (!fixable && !runsRestoredCluster() && (!isServing() || needsReplacement())));
+    }
+
+    private Plan repairWithoutAgent() {
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
+                new NextStep("The agent cannot repair an etcd without a unit. To read its log", commands.log()));
     }
 
     private boolean hasRemedy(Urgency urgency) {

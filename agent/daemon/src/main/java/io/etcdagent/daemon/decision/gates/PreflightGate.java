@@ -33,6 +33,12 @@ public final class PreflightGate {
      * operations replace the old data and have their own gates for the peer URL.
      */
     public static GateView checkReplacement(PreflightReport report, OperationKind kind, Set<GateId> overrides) {
+        List<PreflightFinding> unusableCommand = report.findings().stream()
+                .filter(finding -> finding.kind() == Kind.HOST_COMMAND_UNUSABLE)
+                .toList();
+        if (!unusableCommand.isEmpty()) {
+            return evaluate(report, unusableCommand, Set.of());
+        }
         Set<Kind> ignoredKinds = EnumSet.of(
                 Kind.NO_DATA,
                 Kind.WRONG_DATA,

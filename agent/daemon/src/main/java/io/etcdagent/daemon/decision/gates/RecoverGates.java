@@ -15,6 +15,7 @@ import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -105,7 +106,10 @@ public final class RecoverGates {
 
         record Supported(Path program) implements JoinSupport {}
 
-        /** etcd cannot be run outside its unit, for example because it runs in a container. */
+        /** The unit runs etcd through another program, such as a container engine, and there is no host command. */
+        record Wrapped(String reason) implements JoinSupport {}
+
+        /** etcd cannot be run outside its unit. */
         record Unsupported(String reason) implements JoinSupport {}
 
         /** A user other than root could replace etcd's binary. */
@@ -267,6 +271,14 @@ public final class RecoverGates {
     static GateResult etcdBinary(JoinSupport support, NextStep[] manualSteps) {
         if (support instanceof JoinSupport.Supported supported) {
             return pass("The agent can run " + supported.program() + " to copy the data from the other members.");
+        }
+        if (support instanceof JoinSupport.Wrapped wrapped) {
+            return fail(
+                    "The agent needs an etcd on this host to copy the data, but " + wrapped.reason() + ".",
+                    new NextStep("To copy etcd out of its image, with docker or podman", Deployment.COPY_COMMAND),
+                    new NextStep(
+                            "To use it, with any flags of the container after the path",
+                            "echo 'ETCD_AGENT_ETCD_COMMAND=/opt/etcd/etcd' >>/etc/default/etcd-agent && systemctl restart etcd-agent"));
         }
         if (support instanceof JoinSupport.Unsupported unsupported) {
             return fail(

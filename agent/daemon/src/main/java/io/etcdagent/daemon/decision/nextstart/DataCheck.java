@@ -91,6 +91,15 @@ final class DataCheck {
         if (!nextStart.isComplete()) {
             return checkWithWrapper(nextStart, runningWal.orElse(configuredWal));
         }
+        if (nextStart.usesHostCommand() && !isLocationPlausible(nextStart.settings(), cluster)) {
+            PreflightFinding unusable = new PreflightFinding(
+                    Kind.HOST_COMMAND_UNUSABLE,
+                    "ETCD_AGENT_ETCD_COMMAND may lack the location of etcd's data: there is no WAL in " + configuredWal
+                            + ".",
+                    "Append the container's --data-dir and --wal-dir to that setting, and restart etcd-agent. On a new host, create the data directory");
+            return Stream.concat(Stream.of(unusable), checkWithWrapper(nextStart, configuredWal).stream())
+                    .toList();
+        }
         if (!hasWal(configuredWal)) {
             return isAddedManually(nextStart.settings(), cluster)
                     ? List.of()
@@ -137,14 +146,43 @@ final class DataCheck {
                 List.of(NextStep.diagnose()));
     }
 
-    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal) throws IOException {
-        Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
-        if (hasWal(expectedWal)) {
-            if (!expectedWal.equals(lastKnownWal.orElse(null))) {
-                save(expectedWal);
-            }
-            return List.of();
+    /**
+     * Returns whether a host command may be believed about the location of the data. Otherwise a forgotten flag would look
+     * like lost data, and a recovery would install the new data where etcd never looks.
+     */
+    private boolean isLocationPlausible(EtcdSettings settings, ClusterView cluster) throws IOException {
+        Path wal = settings.walDirectory().value();
+        Optional<Path> lastKnownWal = locateWal(wal);
+        if (lastKnownWal.equals(Optional.of(wal))) {
+            return true;
         }
+        Path directory = settings.dataDirectory().value();
+        if (!settings.isSet("data-dir")
+                || !Files.isDirectory(directory)
+                || cluster.localId().flatMap(cluster::status).isPresent()
+                || (lastKnownWal.isPresent() && hasWal(lastKnownWal.get()))) {
+            return false;
+        }
+        // This host is new or was wiped, unless only the WAL is elsewhere, or the data is in a subdirectory.
+        try (Stream<Path> entries = Files.list(directory)) {
+            return entries.noneMatch(entry -> entry.endsWith("member") || Files.exists(entry.resolve("member")));
+        }
+    }
+
+    /** Returns where the WAL was last found. Saves the expected location if it is there now. */
+    private Optional<Path> locateWal(Path expectedWal) throws IOException {
+        Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
+        if (!hasWal(expectedWal)) {
+            return lastKnownWal;
+        }
+        if (!expectedWal.equals(lastKnownWal.orElse(null))) {
+            save(expectedWal);
+        }
+        return Optional.of(expectedWal);
+    }
+
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal) throws IOException {
+        Optional<Path> lastKnownWal = locateWal(expectedWal);
         if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }

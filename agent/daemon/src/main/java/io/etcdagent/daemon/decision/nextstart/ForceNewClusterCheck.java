@@ -39,12 +39,14 @@ final class ForceNewClusterCheck {
                     proven(nextStart.settings().get(SETTING).orElseThrow().source() + " is set"));
         }
         List<PreflightFinding> findings = new ArrayList<>();
-        if (!nextStart.command().isEtcd()) {
-            scan(nextStart.unit(), String.join(" ", nextStart.command().argv())).ifPresent(findings::add);
-            nextStart
-                    .wrapperScripts()
-                    .forEach(file -> scan(file.toString(), read(file)).ifPresent(findings::add));
-        }
+        nextStart
+                .sources()
+                .wrapper()
+                .flatMap(wrapper -> scan(nextStart.unit(), String.join(" ", wrapper.argv())))
+                .ifPresent(findings::add);
+        nextStart
+                .wrapperScripts()
+                .forEach(file -> scan(file.toString(), read(file)).ifPresent(findings::add));
         if (nextStart.reloadNeeded()) {
             // A reboot loads these files.
             nextStart.sources().unitFiles().stream()

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.ConfigFile;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
@@ -19,6 +20,7 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.net.URI;
@@ -297,6 +299,14 @@ public final class HostPreflight implements Preflight {
         if (isHidden(program)) {
             return List.of(notChecked("the agent's sandbox hides " + program));
         }
+        Optional<String> unusable =
+                nextStart.usesHostCommand() ? checkHostCommand(nextStart, cluster, deadline) : Optional.empty();
+        if (unusable.isPresent()) {
+            return List.of(new PreflightFinding(
+                    Kind.HOST_COMMAND_UNUSABLE,
+                    "ETCD_AGENT_ETCD_COMMAND is unusable: " + unusable.get() + ".",
+                    List.of(new NextStep("To copy etcd out of its image", Deployment.COPY_COMMAND))));
+        }
         // systemd may run a wrapper as root.
         if (nextStart.command().isEtcd() ? !Files.isExecutable(program) : Files.notExists(program)) {
             return List.of(new PreflightFinding(
@@ -305,7 +315,8 @@ public final class HostPreflight implements Preflight {
                     "Install it at that path"));
         }
         if (!nextStart.command().isEtcd()) {
-            return List.of(notChecked(nextStart.unit() + " runs etcd through " + program));
+            return List.of(
+                    notChecked(nextStart.unit() + " runs etcd through " + program, "See CONTAINERS in etcd-agent(8)"));
         }
         Optional<String> blocker = launcher.blocker(program);
         if (blocker.isPresent()) {
@@ -315,7 +326,7 @@ public final class HostPreflight implements Preflight {
         try {
             validator
                     .version(nextStart, deadline)
-                    .filter(version -> !allMembersRunMinorVersion(version, cluster))
+                    .filter(version -> !nextStart.usesHostCommand() && !allMembersRunMinorVersion(version, cluster))
                     .ifPresent(version -> clusterVersion(nextStart, cluster)
                             .flatMap(clusterVersion -> checkVersion(program, version, clusterVersion))
                             .ifPresent(findings::add));
@@ -325,12 +336,47 @@ public final class HostPreflight implements Preflight {
                         .filter(this::isHidden)
                         .findFirst()
                         .ifPresent(file -> findings.add(notChecked("the agent's sandbox hides " + file)));
-                findings.addAll(validator.validate(nextStart, files, deadline));
+                for (PreflightFinding finding : validator.validate(nextStart, files, deadline)) {
+                    findings.add(
+                            nextStart.usesHostCommand() && finding.isProven()
+                                    ? new PreflightFinding(
+                                            Kind.HOST_COMMAND_REJECTED,
+                                            "With ETCD_AGENT_ETCD_COMMAND: " + finding.message(),
+                                            finding.nextSteps())
+                                    : finding);
+                }
             }
         } catch (IOException e) {
             findings.add(notChecked(nextStart.settings().redact(String.valueOf(e.getMessage()))));
         }
         return findings;
+    }
+
+    /** Returns why the host command is not equivalent to the unit's etcd. A copy is easily forgotten in an upgrade. */
+    private Optional<String> checkHostCommand(NextStart nextStart, ClusterView cluster, Deadline deadline) {
+        EtcdVersion version;
+        try {
+            version = validator.version(nextStart, deadline).orElse(null);
+        } catch (IOException e) {
+            return Optional.of(
+                    Files.exists(nextStart.program())
+                            ? String.valueOf(e.getMessage())
+                            : nextStart.program() + " does not exist");
+        }
+        if (version == null) {
+            return Optional.of(nextStart.program() + " reports no version");
+        }
+        return oldestRunningVersion(cluster)
+                .or(() -> clusterVersion(nextStart, cluster))
+                .filter(expected -> expected.major() != version.major() || expected.minor() != version.minor())
+                .map(expected -> nextStart.program() + " is etcd " + version + ", but the cluster runs "
+                        + expected.major() + "." + expected.minor());
+    }
+
+    private static Optional<EtcdVersion> oldestRunningVersion(ClusterView cluster) {
+        return cluster.statuses()
+                .flatMap(status -> EtcdVersion.parse(status.version()).stream())
+                .min(Comparator.naturalOrder());
     }
 
     /**
@@ -354,9 +400,7 @@ public final class HostPreflight implements Preflight {
                 .filter(stored -> cluster.successor().isEmpty())
                 // A new cluster reports 3.0 until its members have agreed on a version.
                 .filter(stored -> stored.minor() > 0)
-                .or(() -> cluster.statuses()
-                        .flatMap(status -> EtcdVersion.parse(status.version()).stream())
-                        .min(Comparator.naturalOrder()));
+                .or(() -> oldestRunningVersion(cluster));
     }
 
     /**

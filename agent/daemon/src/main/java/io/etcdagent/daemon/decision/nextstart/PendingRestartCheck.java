@@ -155,7 +155,7 @@ public final class PendingRestartCheck {
             // The main process is not etcd.
             return Optional.empty();
         }
-        Path program = nextStart.command().isEtcd() ? nextStart.program() : process.executablePath();
+        Path program = nextStart.sources().wrapper().isEmpty() ? nextStart.program() : process.executablePath();
         // Files.mismatch does not read the content if both paths refer to the same file.
         boolean replaced = binaryCache.get(
                 List.of(ResultCache.fingerprint(process.executable()), ResultCache.fingerprint(program)),
@@ -199,7 +199,8 @@ public final class PendingRestartCheck {
                         config.path().toString(), List.of(config.effectiveText()), List.of(config.path()))));
 
         List<Path> files = new ArrayList<>(nextStart.wrapperScripts());
-        if (nextStart.command().isEtcd() && nextStart.runningSettings().isEmpty()) {
+        if (nextStart.sources().wrapper().isEmpty()
+                && nextStart.runningSettings().isEmpty()) {
             files.add(nextStart.program());
         }
         EtcdSettings settings = nextStart.runningSettings().orElse(nextStart.settings());

@@ -47,10 +47,14 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         SETTINGS_REJECTED(Severity.FATAL),
         POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),
         VALIDATION_CRASHED(Severity.PREDICTED),
+        /** This is no proof, because the host command may lack a flag that the container gets. */
+        HOST_COMMAND_REJECTED(Severity.PREDICTED),
         INVALID_CERTIFICATE(Severity.PREDICTED),
         NO_DATABASE(Severity.PREDICTED),
         PEER_URL_MISMATCH(Severity.PREDICTED),
         IGNORED_SETTINGS(Severity.WARNING),
+        /** The host command cannot stand in for the unit's etcd. Blocks only the operations that replace data. */
+        HOST_COMMAND_UNUSABLE(Severity.WARNING),
         NOT_CHECKED(Severity.NOTE);
 
         private final Severity severity;

@@ -109,6 +109,15 @@ public record EtcdCommand(
         return inner.isEtcd() ? inner : this;
     }
 
+    /** Replaces a wrapper with the deployment's host command, if it has one. A unit that runs etcd itself knows best. */
+    EtcdCommand withHostCommand(Deployment deployment) {
+        List<String> command = deployment.hostCommand();
+        return command.isEmpty() || isEtcd()
+                ? this
+                : new EtcdCommand(
+                        command, "in ETCD_AGENT_ETCD_COMMAND", environment, isScript(Path.of(command.get(0))));
+    }
+
     /** Returns whether the program is a script. A script named etcd may start the real binary with other arguments. */
     static boolean isScript(Path program) {
         try (InputStream file = Files.newInputStream(program)) {

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnmanagedUnit;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
@@ -13,6 +14,7 @@ import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryStream;
@@ -20,6 +22,7 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -65,8 +68,68 @@ public final class EtcdDiscovery {
         }
     }
 
-    /** Discovers the member that the unit runs or would run. */
-    public DiscoveryResult discover(UnitName unit) {
+    /** Discovers the member that runs on this host, or that its unit would run. */
+    public DiscoveryResult discover(Deployment deployment) {
+        return deployment.unit().map(unit -> discover(unit, deployment)).orElseGet(this::discoverProcess);
+    }
+
+    /**
+     * Returns the etcd processes in this host's network, those of root first. Pods may run other etcds, but they have
+     * their own network.
+     */
+    private List<Long> listProcesses() {
+        try (Stream<Path> entries = Files.list(proc)) {
+            return entries.map(entry -> String.valueOf(entry.getFileName()))
+                    .filter(name -> name.matches("\\d+"))
+                    .map(Long::valueOf)
+                    .filter(this::isEtcdInHostNetwork)
+                    .sorted(Comparator.comparing(pid -> !isOwnedByRoot(pid)))
+                    .toList();
+        } catch (IOException | UncheckedIOException e) {
+            return List.of();
+        }
+    }
+
+    private boolean isEtcdInHostNetwork(long pid) {
+        try {
+            return Files.readString(proc.resolve(pid + "/comm")).equals("etcd\n")
+                    && Files.readSymbolicLink(proc.resolve(pid + "/ns/net"))
+                            .equals(Files.readSymbolicLink(proc.resolve("self/ns/net")));
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    private boolean isOwnedByRoot(long pid) {
+        try {
+            // The directory has the effective user of the process. Its files are root's if that is not dumpable.
+            return Files.getAttribute(proc.resolve(Long.toString(pid)), "unix:uid")
+                    .equals(0);
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    /** Returns the process of an etcd without a unit, or 0 if there is none. */
+    public long findProcess() {
+        return listProcesses().stream().findFirst().orElse(0L);
+    }
+
+    /** Any user can start a process named etcd, and its settings name files that the agent reads as root. */
+    private DiscoveryResult discoverProcess() {
+        List<Long> pids = listProcesses().stream().filter(this::isOwnedByRoot).toList();
+        Optional<EtcdCommand> command = pids.size() == 1
+                ? readRunningCommand(pids.get(0), "etcd", Map.of(), new ArrayList<>())
+                : Optional.empty();
+        return command.map(process ->
+                        evaluate("etcd", process, command, Path.of("/"), Optional.of("root"), new ArrayList<>()))
+                .orElseGet(() -> DiscoveryResult.unknown(List.of(ConfigProblem.warning(
+                        "etcd's settings are unknown, because root runs " + pids.size()
+                                + " etcd processes instead of one",
+                        "Set ETCD_AGENT_ENDPOINT and the TLS files in /etc/default/etcd-agent"))));
+    }
+
+    private DiscoveryResult discover(UnitName unit, Deployment deployment) {
         ServiceDefinition service;
         try {
             service = ServiceDefinition.read(systemctl, unit);
@@ -82,17 +145,19 @@ public final class EtcdDiscovery {
         if (service.loadState().equals("not-found") || service.command().isEmpty()) {
             return unknownMember(
                     unit + " does not exist or has no ExecStart= (" + service.loadState() + ")",
-                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), then run: /usr/lib/etcd-agent/etcd-agent-adapt");
+                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), or to none for kubeadm, then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
         List<ConfigProblem> problems = new ArrayList<>();
-        EtcdCommand nextCommand = buildCommand(service, problems, problems).unwrap();
+        EtcdCommand nextCommand =
+                buildCommand(service, problems, problems).unwrap().withHostCommand(deployment);
         Optional<String> proxy = nextCommand.proxyCommand();
         if (proxy.isPresent()) {
             return unknownMember(
                     unit + " runs etcd's " + proxy.get() + ", not a member, so its endpoint forwards to other hosts",
                     "The agent is needed only on hosts that run a member. To disable it: systemctl disable --now etcd-agent");
         }
-        Optional<EtcdCommand> runningCommand = readRunningCommand(service, nextCommand, problems);
+        Optional<EtcdCommand> runningCommand =
+                readRunningCommand(service.mainPid(), unit.value(), nextCommand.environment(), problems);
         Path directory = workingDirectory(service);
         String user = service.user().isEmpty() ? "root" : service.user();
         return evaluate(unit.value(), nextCommand, runningCommand, directory, Optional.of(user), problems);
@@ -103,7 +168,8 @@ public final class EtcdDiscovery {
      *
      * @throws UnitException if systemd does not respond or cannot start the unit
      */
-    public NextStart readNextStart(UnitName unit) throws UnitException {
+    public NextStart readNextStart(Deployment deployment) throws UnitException {
+        UnitName unit = deployment.unit().orElseThrow(UnmanagedUnit::refusal);
         ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
         if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
             throw new UnitException(
@@ -111,8 +177,10 @@ public final class EtcdDiscovery {
         }
         List<ConfigProblem> errors = new ArrayList<>();
         List<ConfigProblem> unreadableFiles = new ArrayList<>();
-        EtcdCommand command = buildCommand(service, errors, unreadableFiles).unwrap();
-        Optional<EtcdCommand> process = readRunningCommand(service, command, new ArrayList<>());
+        EtcdCommand unitCommand = buildCommand(service, errors, unreadableFiles).unwrap();
+        EtcdCommand command = unitCommand.withHostCommand(deployment);
+        Optional<EtcdCommand> process =
+                readRunningCommand(service.mainPid(), unit.value(), command.environment(), new ArrayList<>());
         if (process.isPresent() && joinArguments(process.get()).equals(joinArguments(command))) {
             // systemctl prints arguments without quotes, so use the running process's arguments to preserve empty
             // arguments and spaces.
@@ -131,7 +199,8 @@ public final class EtcdDiscovery {
                 new NextStart.Sources(
                         service.unitFiles().stream().map(Path::of).toList(),
                         listEnvironmentFiles(service),
-                        runningFile),
+                        runningFile,
+                        Optional.of(unitCommand).filter(wrapper -> !wrapper.isEtcd())),
                 service.runsAsRoot() ? Optional.empty() : Optional.of(service.user()),
                 service.reloadNeeded() && !isReloadNeededGlobally(),
                 errors,
@@ -250,13 +319,13 @@ public final class EtcdDiscovery {
      * downgraded to warnings, because they affect only the next start.
      */
     private Optional<EtcdCommand> readRunningCommand(
-            ServiceDefinition service, EtcdCommand nextCommand, List<ConfigProblem> problems) {
-        String origin = "of the running process of " + service.unit();
+            long pid, String unit, Map<String, SourcedValue<String>> unitEnvironment, List<ConfigProblem> problems) {
+        String origin = "of the running process of " + unit;
         // An agent that runs as another user can read the arguments but not the environment (proc(5)).
-        Optional<Map<String, SourcedValue<String>>> environment = readProcFile(service.mainPid(), "environ")
-                .map(assignments -> EtcdCommand.environment(assignments, origin));
-        Optional<EtcdCommand> runningCommand = readProcFile(service.mainPid(), "cmdline")
-                .map(argv -> new EtcdCommand(argv, origin, environment.orElse(nextCommand.environment()), false))
+        Optional<Map<String, SourcedValue<String>>> environment =
+                readProcFile(pid, "environ").map(assignments -> EtcdCommand.environment(assignments, origin));
+        Optional<EtcdCommand> runningCommand = readProcFile(pid, "cmdline")
+                .map(argv -> new EtcdCommand(argv, origin, environment.orElse(unitEnvironment), false))
                 .filter(EtcdCommand::isEtcd);
         if (runningCommand.isPresent() && environment.isPresent()) {
             problems.replaceAll(ConfigProblem::asWarning);

@@ -11,7 +11,8 @@ import java.util.Optional;
  * The command and settings of etcd's next start, according to the current unit and the files that it refers to.
  *
  * @param unit the name of the unit, for messages
- * @param command the command line of etcd, or of a wrapper whose effect is unknown
+ * @param command the command line of etcd, which may be the {@linkplain Deployment#hostCommand host command}, or of a
+ *     wrapper whose effect is unknown
  * @param configFile empty if etcd has none or it is unreadable
  * @param runningSettings the settings of the running process; empty if there is none or it is not visible
  * @param sources the files that define the command and the settings
@@ -39,8 +40,13 @@ public record NextStart(
      * @param environmentFiles the unit's environment files, including those that the agent cannot read
      * @param configFile the current content of the config file used by the running etcd, which a wrapper may have
      *     chosen. Falls back to the config file for the next start if the process is not visible
+     * @param wrapper the unit's command, unless that is etcd itself
      */
-    public record Sources(List<Path> unitFiles, List<Path> environmentFiles, Optional<ConfigFile> configFile) {}
+    public record Sources(
+            List<Path> unitFiles,
+            List<Path> environmentFiles,
+            Optional<ConfigFile> configFile,
+            Optional<EtcdCommand> wrapper) {}
 
     /** systemd's search path for a program without a directory (systemd.service(5)). */
     private static final List<String> SEARCH_PATH =
@@ -58,12 +64,16 @@ public record NextStart(
 
     /** Returns the scripts on the command line of a wrapper. */
     public List<Path> wrapperScripts() {
-        return command.isEtcd()
-                ? List.of()
-                : command.argv().stream()
-                        .map(settings.workingDirectory()::resolve)
-                        .filter(file -> Files.isRegularFile(file) && EtcdCommand.isScript(file))
-                        .toList();
+        return sources.wrapper().stream()
+                .flatMap(wrapper -> wrapper.argv().stream())
+                .map(settings.workingDirectory()::resolve)
+                .filter(file -> Files.isRegularFile(file) && EtcdCommand.isScript(file))
+                .toList();
+    }
+
+    /** Returns whether {@link #program} is only a copy of the etcd that the unit runs, and so cannot fail its start. */
+    public boolean usesHostCommand() {
+        return command.isEtcd() && sources.wrapper().isPresent();
     }
 
     /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */

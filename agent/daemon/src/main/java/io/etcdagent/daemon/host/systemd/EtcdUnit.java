@@ -17,6 +17,12 @@ public interface EtcdUnit {
     UnitState state() throws UnitException;
 
     /**
+     * Verifies that the agent can stop and start etcd. Afterward, no earlier request is still on its way to the service
+     * manager, including one of a dead agent.
+     */
+    default void checkControl() throws UnitException {}
+
+    /**
      * Stops etcd and waits until all its processes have exited.
      *
      * @throws UnitException if the stop fails or a process remains after the timeout

@@ -37,9 +37,9 @@ record ServiceProperties(UnitName unit, Map<String, String> values) {
         return value;
     }
 
-    /** Returns whether a job is queued or running. The Job property is 0, empty or absent if there is none. */
+    /** Returns whether a job is queued or running. systemd may omit the property if there is none. */
     boolean hasJob() {
-        return !List.of("", "0").contains(values.getOrDefault("Job", ""));
+        return Systemctl.isJob(values.getOrDefault("Job", ""));
     }
 
     /**

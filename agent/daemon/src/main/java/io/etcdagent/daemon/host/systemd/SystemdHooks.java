@@ -52,13 +52,13 @@ public final class SystemdHooks implements Hooks {
 
     private final HookType type;
     private final HookDirectory hookDirectory;
-    private final UnitName etcdUnit;
+    private final Optional<UnitName> etcdUnit;
     private final PendingReboot pendingReboot;
     private final Systemctl systemctl;
     private final Journalctl journalctl;
     private final Path controlGroups;
 
-    public SystemdHooks(HookType type, UnitName etcdUnit) {
+    public SystemdHooks(HookType type, Optional<UnitName> etcdUnit) {
         this(
                 type,
                 new HookDirectory(type.directory(), Set.of(0)),
@@ -72,7 +72,7 @@ public final class SystemdHooks implements Hooks {
     SystemdHooks(
             HookType type,
             HookDirectory hookDirectory,
-            UnitName etcdUnit,
+            Optional<UnitName> etcdUnit,
             PendingReboot pendingReboot,
             Systemctl systemctl,
             Journalctl journalctl,
@@ -114,10 +114,12 @@ public final class SystemdHooks implements Hooks {
         String loadState;
         try {
             loadState = systemctl.show(unit(name), List.of("LoadState")).getOrDefault("LoadState", "unknown");
-            if (isReboot && !isEtcdEnabled()) {
+            if (isReboot && etcdUnit.isPresent() && !isEnabled(etcdUnit.get())) {
                 // The rescue timer does not survive a reboot.
-                return Optional.of(etcdUnit + " is not enabled, so only the agent would start it after the reboot."
-                        + " Run 'systemctl enable " + ShellWords.quote(etcdUnit.value()) + "'");
+                return Optional.of(
+                        etcdUnit.get() + " is not enabled, so only the agent would start it after the reboot."
+                                + " Run 'systemctl enable "
+                                + ShellWords.quote(etcdUnit.get().value()) + "'");
             }
         } catch (SystemdException e) {
             return Optional.of("Cannot determine whether systemd can run the hook: " + e.getMessage());
@@ -133,9 +135,8 @@ public final class SystemdHooks implements Hooks {
         };
     }
 
-    private boolean isEtcdEnabled() throws SystemdException {
-        return "enabled"
-                .equals(systemctl.show(etcdUnit, List.of("UnitFileState")).get("UnitFileState"));
+    private boolean isEnabled(UnitName unit) throws SystemdException {
+        return "enabled".equals(systemctl.show(unit, List.of("UnitFileState")).get("UnitFileState"));
     }
 
     @Override

@@ -99,6 +99,15 @@ public final class SystemdUnit implements EtcdUnit {
         return ManualCommands.systemd(unit.value());
     }
 
+    @Override
+    public void checkControl() throws UnitException {
+        try {
+            systemctl.checkPermission(unit);
+        } catch (SystemdException e) {
+            throw new UnitException(e);
+        }
+    }
+
     /**
      * {@inheritDoc}
      *

@@ -20,6 +20,9 @@ public final class UnitException extends Exception {
         STILL_LISTENING,
         /** The unit has stopped, but processes remain in its control group. */
         PROCESSES_LEFT,
+        /** The agent is configured without a unit. */
+        UNMANAGED,
+
         /** Any other failure. The state of the unit may be unknown. */
         OTHER
     }

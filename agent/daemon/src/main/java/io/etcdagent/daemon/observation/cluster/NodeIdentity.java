@@ -5,7 +5,11 @@ import io.etcdagent.daemon.host.systemd.ManualCommands;
 /**
  * Static information about this node.
  *
- * @param unitKind {@code systemd}, or {@code child-process} in tests
+ * @param unitKind {@code systemd}, {@code none}, or {@code child-process} in tests
  */
 public record NodeIdentity(
-        String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {}
+        String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {
+
+    /** The kind of an etcd that the agent can neither stop nor start. */
+    public static final String NO_UNIT = "none";
+}

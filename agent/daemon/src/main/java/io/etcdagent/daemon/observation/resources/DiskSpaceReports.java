@@ -91,10 +91,11 @@ public final class DiskSpaceReports implements AutoCloseable {
      * Returns a function that measures the usable space on the database file's file system, or returns empty if the file
      * does not exist. It keeps the file store, because finding one reads the whole mount table.
      */
-    public static Supplier<OptionalLong> meter(Optional<Path> dataDirectory) {
+    public static Supplier<OptionalLong> meter(Supplier<Optional<Path>> dataDirectory) {
         AtomicReference<@Nullable FileStore> store = new AtomicReference<>();
         return () -> {
             Path file = dataDirectory
+                    .get()
                     .map(MemberFiles::databaseFile)
                     .filter(Files::exists)
                     .orElse(null);

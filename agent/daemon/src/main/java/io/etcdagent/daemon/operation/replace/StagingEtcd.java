@@ -103,7 +103,7 @@ public final class StagingEtcd {
 
     private JoinSupport check(NextStart nextStart) {
         if (!nextStart.command().isEtcd()) {
-            return new JoinSupport.Unsupported(nextStart.unit() + " runs etcd through "
+            return new JoinSupport.Wrapped(nextStart.unit() + " runs etcd through "
                     + nextStart.command().program());
         }
         if (!nextStart.isComplete()) {
@@ -118,6 +118,11 @@ public final class StagingEtcd {
         if (blocker.isPresent()) {
             return new JoinSupport.Untrusted(blocker.get());
         }
+        Optional<String> foreignData =
+                nextStart.usesHostCommand() ? findOtherOwner(nextStart.settings()) : Optional.empty();
+        if (foreignData.isPresent()) {
+            return new JoinSupport.Unsupported(foreignData.get());
+        }
         for (String name : PEER_FILES) {
             Optional<Path> file = nextStart.settings().path(name).map(SourcedValue::value);
             if (file.isPresent() && !Files.isReadable(file.get())) {
@@ -127,6 +132,23 @@ public final class StagingEtcd {
         return member.isPresent() && identity(member.get().settings()).equals(identity(nextStart.settings()))
                 ? new JoinSupport.Supported(nextStart.program())
                 : new JoinSupport.SettingsChanged();
+    }
+
+    /** A container that runs as another user than the agent could not read the staged data. Its files show that user. */
+    private static Optional<String> findOtherOwner(EtcdSettings settings) {
+        Path directory = settings.dataDirectory().value();
+        Path path = Files.exists(directory.resolve("member")) ? directory.resolve("member") : directory;
+        String user = System.getProperty("user.name");
+        try {
+            return Optional.of(Files.getOwner(path).getName())
+                    .filter(owner -> !owner.equals(user))
+                    .map(owner -> path + " belongs to " + owner
+                            + ", who could not read the new data. If the container runs as " + user
+                            + ", make that user its owner");
+        } catch (IOException e) {
+            // The gate of the data directory reports this.
+            return Optional.empty();
+        }
     }
 
     /** Returns the settings that determine which member the data belongs to and where the unit expects the data. */

@@ -39,7 +39,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final long GIB = 1L << 30;
     private static final Duration STALE_AGE = Duration.ofSeconds(10);
     private static final DataState MOUNT_POINT = new DataState.Immovable("/data is a mount point", "adapt");
-    private static final JoinSupport CONTAINER = new JoinSupport.Unsupported("etcd.service runs etcd through podman");
+    private static final JoinSupport CONTAINER = new JoinSupport.Wrapped("etcd.service runs etcd through podman");
 
     RecoverGatesTest() {
         super("unit-state cluster-reachable member-identified member-dead quorum-after-stop"
@@ -317,6 +317,12 @@ class RecoverGatesTest extends AbstractGatesTest {
                 localDown().joinSupport(CONTAINER),
                 GateId.ETCD_BINARY,
                 "runs etcd through podman",
+                "docker cp",
+                "ETCD_AGENT_ETCD_COMMAND=");
+        assertMessages(
+                localDown().joinSupport(new JoinSupport.Unsupported("peer.pem is not readable")),
+                GateId.ETCD_BINARY,
+                "peer.pem is not readable",
                 "etcdctl member remove " + id(1).hex());
         assertMessages(
                 localDown().data(movableData(100L << 20, GIB, 9 * GIB, 2 * GIB)),

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.DataDirectory;
@@ -30,6 +31,7 @@ import io.etcdagent.daemon.observation.cluster.MemberCache;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.testing.TrustingLauncher;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.Systemctl;
@@ -83,6 +85,7 @@ final class HostPreflightIT {
 
     private final Map<String, String> variables = new LinkedHashMap<>();
     private String command = ETCD;
+    private List<String> hostCommand = List.of();
     private String unitProperties = "";
     private String otherUnitProperties = "";
     private List<Path> sandboxedDirectories = List.of();
@@ -148,7 +151,8 @@ final class HostPreflightIT {
             EtcdDiscovery discovery = new EtcdDiscovery(
                     new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"), Map.of());
             preflight = new HostPreflight(
-                    () -> discovery.readNextStart(new UnitName("etcd.service")),
+                    () -> discovery.readNextStart(
+                            new Deployment(Optional.of(new UnitName("etcd.service")), hostCommand)),
                     directory,
                     Optional.empty(),
                     sandboxedDirectories,
@@ -590,6 +594,61 @@ final class HostPreflightIT {
         command = "/bin/true run etcd --force-new-cluster";
         assertFindings(NOT_CHECKED, FORCE_NEW_CLUSTER);
         assertFalse(Files.exists(marker));
+    }
+
+    @Test
+    void check_hostCommand_validatesSettingsAndStillScansWrapper() throws IOException {
+        hostCommand = List.of(ETCD);
+        command = "/bin/true run etcd";
+        assertFindings();
+
+        variables.put("ETCD_ELECTION_TIMEOUT", "1");
+        command += " --force-new-cluster";
+        assertFindings(Kind.HOST_COMMAND_REJECTED, FORCE_NEW_CLUSTER);
+    }
+
+    @Test
+    void check_hostCommandWithWrongLocation_isNoProofOfLostData() throws IOException {
+        hostCommand = List.of(ETCD);
+        command = "/bin/true run etcd";
+        Path data = member.dataDirectory();
+        Path empty = Files.createDirectory(directory.resolve("empty"));
+
+        variables.remove("ETCD_DATA_DIR");
+        assertFindings(Kind.HOST_COMMAND_UNUSABLE, NOT_CHECKED);
+        for (Path wrong : List.of(directory.resolve("typo"), data.resolveSibling("."))) {
+            variables.put("ETCD_DATA_DIR", wrong.toString());
+            assertFindings(Kind.HOST_COMMAND_UNUSABLE, NOT_CHECKED);
+        }
+        variables.put("ETCD_DATA_DIR", data.toString());
+        variables.put("ETCD_WAL_DIR", empty.toString());
+        assertFindings(Kind.HOST_COMMAND_UNUSABLE, NOT_CHECKED);
+
+        // A new host, unless the WAL was found elsewhere.
+        variables.remove("ETCD_WAL_DIR");
+        variables.put("ETCD_DATA_DIR", empty.toString());
+        assertFindings(NO_DATA);
+        variables.put("ETCD_DATA_DIR", data.toString());
+        assertFindings();
+        variables.put("ETCD_DATA_DIR", empty.toString());
+        assertFindings(Kind.HOST_COMMAND_UNUSABLE);
+    }
+
+    /** The container's etcd would still start. The stub has no "#!", which would mark it as a wrapper. */
+    @ParameterizedTest
+    @ValueSource(strings = {"echo 'etcd Version: 3.2.0'", "echo 'etcd Version: 3.9.0'", "exit 127", ""})
+    void check_hostCommandOutdatedOrMissing_blocksOnlyReplacements(String stub) throws IOException {
+        Path copy = directory.resolve("etcd");
+        assertTrue(
+                stub.isEmpty() || Files.writeString(copy, stub + "\n").toFile().setExecutable(true));
+        hostCommand = List.of(copy.toString());
+        command = "/bin/true run etcd";
+
+        assertFindings(Kind.HOST_COMMAND_UNUSABLE);
+        assertMessageContains(stub.startsWith("echo") ? "but the cluster runs" : copy.toString());
+        assertTrue(PreflightGate.checkRestart(check(view), Set.of()).passed());
+        assertFalse(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of(GateId.PREFLIGHT))
+                .passed());
     }
 
     @ParameterizedTest

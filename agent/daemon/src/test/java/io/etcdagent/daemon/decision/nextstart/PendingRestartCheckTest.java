@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -140,7 +141,8 @@ final class PendingRestartCheckTest {
                 0);
         return new PendingRestartCheck(
                         new FakeUnit(() -> state),
-                        () -> discovery.readNextStart(new UnitName("etcd.service")),
+                        () -> discovery.readNextStart(
+                                new Deployment(Optional.of(new UnitName("etcd.service")), List.of())),
                         mainPid -> EtcdProcessInfo.read(mainPid, agentTime),
                         directory,
                         agentTime)

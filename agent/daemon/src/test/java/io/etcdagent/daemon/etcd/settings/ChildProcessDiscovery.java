@@ -49,7 +49,11 @@ public final class ChildProcessDiscovery {
                 EtcdDiscovery.settings(command, workingDirectory, configFile),
                 configFile,
                 Optional.empty(),
-                new NextStart.Sources(List.of(), List.of(environmentFile), configFile),
+                new NextStart.Sources(
+                        List.of(),
+                        List.of(environmentFile),
+                        configFile,
+                        Optional.of(command).filter(wrapper -> !wrapper.isEtcd())),
                 Optional.empty(),
                 false,
                 errors,

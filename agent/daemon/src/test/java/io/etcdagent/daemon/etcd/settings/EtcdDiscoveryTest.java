@@ -26,7 +26,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Uses real files and a fake systemctl that mimics the output of systemd 252. */
 class EtcdDiscoveryTest {
 
-    private static final UnitName ETCD = new UnitName("etcd.service");
+    private static final Deployment ETCD = new Deployment(Optional.of(new UnitName("etcd.service")), List.of());
 
     @TempDir
     private Path directory;
@@ -259,6 +259,57 @@ class EtcdDiscoveryTest {
             writeFile("proc/42/environ", variables.get());
         }
         return discovery(directory.resolve("proc")).discover(ETCD);
+    }
+
+    @Test
+    void discover_hostCommand_replacesOnlyAWrapper() throws IOException {
+        Deployment container = new Deployment(ETCD.unit(), List.of("/opt/etcd/etcd", "--name=declared"));
+        writeFile("default", "ETCD_DATA_DIR=/data\n");
+
+        writeUnit("/usr/bin/docker run image", 0, "");
+        EtcdSettings settings = discovery(Path.of("/proc"))
+                .discover(container)
+                .member()
+                .orElseThrow()
+                .settings();
+        assertEquals("declared", settings.name().value());
+        assertEquals(Path.of("/data"), settings.dataDirectory().value());
+        assertTrue(settings.urls("listen-client-urls").certain());
+
+        writeUnit("/usr/bin/etcd --name=unit", 0, "");
+        assertEquals(
+                "unit",
+                discovery(Path.of("/proc"))
+                        .discover(container)
+                        .member()
+                        .orElseThrow()
+                        .settings()
+                        .name()
+                        .value());
+    }
+
+    @Test
+    void findProcess_ignoresOtherProgramsAndNetworks() throws IOException {
+        EtcdDiscovery discovery = discovery(directory.resolve("proc"));
+        addProcess("self", "etcd-agent", "net:[1]");
+        addProcess("41", "etcd", "net:[2]");
+        addProcess("42", "etcdctl", "net:[1]");
+        assertEquals(0, discovery.findProcess());
+
+        addProcess("43", "etcd", "net:[1]");
+        assertEquals(43, discovery.findProcess());
+
+        addProcess("44", "etcd", "net:[1]");
+        assertEquals(
+                Optional.empty(),
+                discovery.discover(new Deployment(Optional.empty(), List.of())).member());
+    }
+
+    private void addProcess(String pid, String name, String network) throws IOException {
+        writeFile("proc/" + pid + "/comm", name + "\n");
+        writeFile("proc/" + pid + "/cmdline", name + "\0");
+        Files.createSymbolicLink(
+                Files.createDirectory(directory.resolve("proc/" + pid + "/ns")).resolve("net"), Path.of(network));
     }
 
     @Test

@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.Journalctl;
+import io.etcdagent.systemd.PrivilegedHelper;
 import io.etcdagent.systemd.Systemctl;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -10,7 +12,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
-/** Stub systemctl and journalctl scripts that model a single unit. */
+/** Stub systemctl and journalctl scripts that model a single unit. Requests to the helper go to that systemctl too. */
 record FakeSystemd(Path directory) {
 
     static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -20,9 +22,9 @@ record FakeSystemd(Path directory) {
             #!/bin/sh
             cd "$(dirname "$0")" || exit 9
             echo "$@" >>calls
-            [ ! -e "fail-$3" ] || { cat "fail-$3" >&2; exit 1; }
-            [ ! -e "after-$3" ] || cp "after-$3" unit
-            [ "$3" != show ] || cat unit
+            [ ! -e "fail-$2" ] || { cat "fail-$2" >&2; exit 1; }
+            [ ! -e "after-$2" ] || cp "after-$2" unit
+            [ "$2" != show ] || cat unit
             """;
 
     static FakeSystemd create(Path parent, String journalctl) throws IOException {
@@ -39,7 +41,13 @@ record FakeSystemd(Path directory) {
     }
 
     Systemctl systemctl() {
-        return new Systemctl(directory.resolve("systemctl").toString(), TIMEOUT);
+        String program = directory.resolve("systemctl").toString();
+        PrivilegedHelper helper = (verb, unit) -> {
+            Command.Result result =
+                    new Command(List.of(program, "--no-pager", verb, "--", unit.value()), TIMEOUT).run();
+            return result.succeeded() ? "ok\n" : result.stderr();
+        };
+        return new Systemctl(program, helper, TIMEOUT);
     }
 
     Journalctl journalctl() {
@@ -85,7 +93,7 @@ record FakeSystemd(Path directory) {
         return Files.notExists(calls)
                 ? List.of()
                 : Files.readAllLines(calls).stream()
-                        .map(call -> call.replaceFirst("^--no-ask-password --no-pager ", ""))
+                        .map(call -> call.replaceFirst("^--no-pager ", ""))
                         .toList();
     }
 

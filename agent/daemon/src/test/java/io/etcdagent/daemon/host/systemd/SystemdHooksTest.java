@@ -95,7 +95,7 @@ class SystemdHooksTest {
         assertEquals(hook.result(), hooks().findRunning(HOOK).orElseThrow().result());
         hook.stop(FakeSystemd.TIMEOUT);
 
-        assertEquals(List.of("start --no-block -- " + UNIT, "stop -- " + UNIT), systemd.mutatingCalls());
+        assertEquals(List.of("start -- " + UNIT, "stop -- " + UNIT), systemd.mutatingCalls());
         assertEquals(Optional.empty(), hooks().findRunning(HOOK).map(RunningHook::name));
     }
 
@@ -191,13 +191,13 @@ class SystemdHooksTest {
         systemd.setProperties(state("failed", "failed", "exit-code", "3"));
         systemd.setPropertiesAfter("reset-failed", IDLE);
         assertEquals(Optional.empty(), hooks().start(HOOK).result());
-        assertEquals(List.of("reset-failed -- " + UNIT, "start --no-block -- " + UNIT), systemd.mutatingCalls());
+        assertEquals(List.of("reset-failed -- " + UNIT, "start -- " + UNIT), systemd.mutatingCalls());
 
         systemd.setProperties(SUCCEEDED);
         systemd.setPropertiesAfter("stop", IDLE);
         assertEquals(Optional.empty(), hooks().start(HOOK).result());
         assertEquals(
-                List.of("stop -- " + UNIT, "start --no-block -- " + UNIT),
+                List.of("stop -- " + UNIT, "start -- " + UNIT),
                 systemd.mutatingCalls().subList(2, 4));
     }
 
@@ -213,14 +213,14 @@ class SystemdHooksTest {
 
     @Test
     void start_refused_stopsTheUnit() throws Exception {
-        systemd.failCommand("start", "Failed to start " + UNIT + ": Interactive authentication required.");
+        systemd.failCommand("start", "Failed to start " + UNIT + ": Unit is masked.");
         systemd.setPropertiesAfter("stop", IDLE);
 
         UnitException e = assertThrows(UnitException.class, () -> hooks().start(HOOK));
 
-        assertTrue(e.getMessage().contains("polkit"), e.getMessage());
+        assertTrue(e.getMessage().contains("systemctl unmask"), e.getMessage());
         assertFalse(e.getMessage().contains("may still be running"), e.getMessage());
-        assertEquals(List.of("start --no-block -- " + UNIT, "stop -- " + UNIT), systemd.mutatingCalls());
+        assertEquals(List.of("start -- " + UNIT, "stop -- " + UNIT), systemd.mutatingCalls());
         assertEquals(Optional.empty(), hooks().findRunning(HOOK).map(RunningHook::name));
     }
 
@@ -336,7 +336,7 @@ class SystemdHooksTest {
         return new SystemdHooks(
                 HookType.RESTART,
                 new HookDirectory(scripts.directory(), Set.of(uid)),
-                new UnitName("etcd.service"),
+                Optional.of(new UnitName("etcd.service")),
                 new PendingReboot(directory),
                 systemd.systemctl(),
                 systemd.journalctl(),

@@ -82,7 +82,10 @@ class SystemdRescueTimerTest {
         timer.disarm();
 
         assertEquals(
-                List.of("stop -- etcd-agent-rescue.timer", "show --property=ActiveState -- etcd-agent-rescue.service"),
+                List.of(
+                        "stop -- etcd-agent-rescue.timer",
+                        "show --property=Job -- etcd-agent-rescue.timer",
+                        "show --property=ActiveState -- etcd-agent-rescue.service"),
                 systemd.calls());
     }
 

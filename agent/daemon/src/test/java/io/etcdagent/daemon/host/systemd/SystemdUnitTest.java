@@ -249,8 +249,7 @@ class SystemdUnitTest {
     void start_failedUnit_resetsItFirst() throws Exception {
         systemd.setProperties(FAILED);
         unit().start();
-        assertEquals(
-                List.of("reset-failed -- etcd.service", "start --no-block -- etcd.service"), systemd.mutatingCalls());
+        assertEquals(List.of("reset-failed -- etcd.service", "start -- etcd.service"), systemd.mutatingCalls());
     }
 
     @Test
@@ -258,8 +257,8 @@ class SystemdUnitTest {
         systemd.failCommand("show", "Failed to connect to bus: No such file or directory");
         unit().start();
 
-        assertEquals(List.of("start --no-block -- etcd.service"), systemd.mutatingCalls());
-        systemd.failCommand("start", "Failed to start etcd.service: Interactive authentication required.");
+        assertEquals(List.of("start -- etcd.service"), systemd.mutatingCalls());
+        systemd.failCommand("start", "Failed to start etcd.service: Unit etcd.service is masked.");
         assertThrows(UnitException.class, () -> unit().start());
     }
 

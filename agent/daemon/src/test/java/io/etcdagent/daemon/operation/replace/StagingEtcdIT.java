@@ -111,11 +111,11 @@ final class StagingEtcdIT {
     }
 
     @Test
-    void check_script_isUnsupported() throws IOException {
+    void check_script_needsHostCommand() throws IOException {
         Path script = Commands.writeScript(directory.resolve("etcd"), "exec podman run etcd");
 
         assertInstanceOf(
-                JoinSupport.Unsupported.class, stagingEtcd(script, "name: a").check());
+                JoinSupport.Wrapped.class, stagingEtcd(script, "name: a").check());
     }
 
     @Test

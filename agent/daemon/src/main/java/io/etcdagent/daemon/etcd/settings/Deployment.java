@@ -1,0 +1,19 @@
+package io.etcdagent.daemon.etcd.settings;
+
+import io.etcdagent.systemd.UnitName;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * How etcd runs on this host, according to the agent's settings.
+ *
+ * @param unit the service that runs etcd; empty if something else does, such as the kubelet
+ * @param hostCommand a program on this host and its arguments, which are equivalent to the etcd that the unit runs in a
+ *     container; empty if the unit's own command is used
+ */
+public record Deployment(Optional<UnitName> unit, List<String> hostCommand) {
+
+    /** Copies etcd and its tools out of an image. A failed container may be gone. Podman has the same commands. */
+    public static final String COPY_COMMAND =
+            "docker cp $(docker create --name etcd-copy IMAGE etcd):/usr/local/bin/. /opt/etcd && docker rm etcd-copy";
+}

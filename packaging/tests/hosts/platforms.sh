@@ -1,0 +1,196 @@
+# shellcheck shell=bash
+# Host scenarios for the ways to run etcd: under a unit, in a container, and without a unit. Sourced after scenarios.sh,
+# whose conventions apply. Those with containers need --release trixie.
+# shellcheck disable=SC2016,SC2034,SC2154 # variables expand on the test host, or are shared with test.sh
+
+scenario_platform_unit() {
+    assert on_host host1 test ! -e /usr/bin/pkaction && assert check_daily_work && assert check_recovery
+}
+
+# The gates and --check-config must not promise what the helper would refuse.
+scenario_platform_helper_unavailable() {
+    assert on_host host1 systemctl stop etcd-agent-helper.socket && assert exits_with 2 on_host host1 etcd-agent --check-config &&
+        assert output_contains 'cannot stop or start etcd' && assert exits_with 3 ctl host1 gates && assert output_contains unit-state &&
+        assert exits_with 3 ctl host1 rolling-restart -y && assert exits_with 3 ctl host1 restart && assert run_printed host1 /usr/lib/etcd-agent/ &&
+        assert await 60 ctl_quietly host1 gates
+}
+
+scenario_platform_missing_credentials() {
+    local leader
+    leader=$(leader_host)
+    assert enable_authentication && assert exits_with 0 on_host host1 etcd-agent --check-config &&
+        assert exits_with 0 etcdctl_with_long_timeout "$leader" user delete member-host1 &&
+        assert exits_with 2 on_host host1 etcd-agent --check-config && assert output_contains 'user add member-host1' &&
+        assert exits_with 0 etcdctl_with_long_timeout "$leader" auth disable
+}
+
+# With initial-cluster-state=new, an emptied host bootstraps as the member that an earlier recovery has removed.
+scenario_platform_data_lost_twice() {
+    select_victim || return 1
+    for _ in 1 2; do
+        assert on_host "$victim" sh -c 'systemctl stop etcd && rm -r "$1" && systemctl start --no-block etcd' sh "$(data_directory)" &&
+            assert await 60 on_host_quietly "$victim" sh -c 'systemctl is-active etcd | grep -Ex "inactive|failed"' &&
+            assert exits_with 0 ctl "$victim" recover --yes --settle 0 && assert await_idle_cluster || return 1
+    done
+    assert hashes_are_equal
+}
+
+scenario_platform_root_with_data_of_another_user() {
+    select_victim && assert switch_layout root && assert on_host "$victim" chown -R etcd: /var/lib/etcd && assert recover_from_rollback &&
+        assert on_host "$victim" sh -c 'systemctl stop etcd etcd-agent && chown -R etcd: /var/lib/etcd /var/lib/etcd-agent' &&
+        assert switch_layout environment_file
+}
+
+scenario_platform_podman() {
+    assert move_to_containers podman && assert check_daily_work && assert check_container_recovery podman
+}
+
+scenario_platform_docker() {
+    assert move_to_containers docker && assert check_daily_work && assert check_container_recovery docker && assert verify_report "$victim" || return 1
+
+    # A command that names the wrong directory must neither block a restart nor pass for lost data.
+    assert on_host "$victim" sh -c 'sed -i "s|=/opt/etcd/etcd$|=\"/opt/etcd/etcd --wal-dir=/srv/wal\"|" /etc/default/etcd-agent && systemctl restart etcd-agent' &&
+        assert await_idle_cluster && assert exits_with 0 on_host "$victim" etcd-agent --check-config && assert output_contains 'may lack the location' &&
+        assert exits_with 0 ctl "$victim" health && assert output_lacks recover && assert on_host "$victim" systemctl stop etcd &&
+        assert exits_with 3 ctl "$victim" recover --yes && assert output_contains 'may lack the location' && assert exits_with 0 ctl "$victim" start --settle 0
+}
+
+# Imitates kubeadm: a container with flags and no unit, in the host's network. Follows the runbook.
+scenario_platform_without_unit() {
+    local command
+    assert move_to_containers pod && assert run_runbook 'Use the agent with kubeadm' && assert await_idle_cluster &&
+        assert exits_with 0 on_host host1 etcd-agent --check-config && assert exits_with 0 ctl host1 health && assert output_lacks Warning &&
+        assert exits_with 0 ctl host1 prefixes && assert output_contains /written &&
+        assert exits_with 0 api host1 /metrics && assert output_contains etcd_agent_ && assert check_backup host1 || return 1
+    for command in restart stop start 'recover --yes' 'rebuild --yes' 'leave --yes' 'rolling-restart -y'; do
+        # shellcheck disable=SC2086 # split into arguments
+        assert exits_with 3 ctl host1 $command && assert output_contains 'ETCD_AGENT_UNIT is none' && assert output_lacks Next: || return 1
+    done
+    assert exits_with 0 ctl host1 defragment --cluster -y && assert await_idle_cluster && assert verify_report || return 1
+
+    # At boot, the agent starts before the pod. Another user's process must not pass for etcd.
+    expected_down=(host1)
+    assert on_host_quietly host1 docker stop etcd && assert on_host host1 systemd-run -q -u impostor -p User=nobody /usr/bin/etcd --data-dir=/tmp/impostor \
+        --listen-client-urls=http://127.0.0.1:1379 --advertise-client-urls=http://127.0.0.1:1379 --listen-peer-urls=http://127.0.0.1:1380 &&
+        assert exits_with 0 on_host host1 etcd-agent --check-config && assert output_lacks impostor && assert on_host host1 systemctl stop impostor &&
+        assert on_host host1 systemctl restart etcd-agent && assert exits_with 5 ctl host2 health && assert output_lacks 'ctl start' &&
+        assert await 60 agent_responds host1 && assert exits_with 1 ctl host1 diagnose && assert output_contains 'crictl logs' &&
+        assert on_host_quietly host1 docker start etcd && assert await_idle_cluster && assert exits_with 0 ctl host1 defragment
+}
+
+ctl_quietly() { ctl "$@" >/dev/null 2>&1; }
+
+# run_printed HOST PREFIX [IMAGE]: runs the command in $output that starts with PREFIX.
+run_printed() {
+    local command
+    command=$(grep -o -m 1 -- "$2.*" <<<"$output") || fail "no such command: $output" || return 1
+    on_host "$1" sh -c "${command/IMAGE/${3:-}}" >/dev/null
+}
+
+# Health, inspection, and a rolling restart with a hook.
+check_daily_work() {
+    local name
+    for name in "${cluster_hosts[@]}"; do
+        printf '#!/bin/sh\necho "hook with $# arguments"\n' | install /dev/stdin "$(host_root "$name")/etc/etcd-agent/hooks.d/marker"
+        install_cluster_key "$name" || return 1
+    done
+    assert exits_with 0 ctl host1 health && assert exits_with 0 ctl host1 prefixes && assert output_contains /written &&
+        assert await 60 ctl_quietly host1 rolling-restart --dry-run --hook marker &&
+        assert exits_with 0 ctl host1 rolling-restart -y --hook marker --settle 0 &&
+        assert exits_with 0 on_host host1 journalctl -u etcd-agent-hook@marker -o cat && assert output_contains 'hook with 0 arguments' &&
+        assert output_lacks TARGET_VERSION && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}"
+}
+
+check_recovery() { select_victim && assert recover_from_rollback; }
+
+# check_backup HOST: takes a backup, and waits for its rehearsal.
+check_backup() {
+    assert add_drop_in "$1" etcd-agent-backup@rehearsal.service '[Service]' Nice=0 CPUWeight=100 &&
+        assert on_host "$1" rm -rf /var/lib/etcd-agent-rehearsal "$backup_directory/rehearsal" &&
+        assert exits_with 0 ctl "$1" backup now && assert await 90 on_host "$1" test -e /var/lib/etcd-agent-rehearsal/done
+}
+
+# check_container_recovery ENGINE: follows the refusal's steps.
+check_container_recovery() {
+    local old_members refusal
+    select_victim && old_members=$(member_list) && assert roll_back "$victim" && assert exits_with 3 ctl "$victim" recover --yes &&
+        assert [ "$(member_list)" = "$old_members" ] || return 1
+    refusal=$output
+    output=${refusal//docker/$1}
+    assert run_printed "$victim" "$1 cp" "$etcd_image" && assert run_printed "$victim" "echo 'ETCD_AGENT_" &&
+        assert exits_with 0 ctl "$victim" recover --yes --settle 0 && assert is_healthy_voter "$victim" && assert hashes_are_equal &&
+        assert await_idle_cluster && assert exits_with 0 on_host "$victim" etcd-agent --check-config && assert output_lacks warning &&
+        assert check_backup "$victim"
+}
+
+# --- Containers ------------------------------------------------------------------------------------
+
+etcd_image=localhost/etcd
+
+# move_to_containers podman|docker|pod: restarts one member at a time in a container, with a newly installed agent.
+move_to_containers() {
+    local victim
+    for victim in "${cluster_hosts[@]}"; do
+        assert on_host_quietly "$victim" dpkg --purge "$(package_name "$agent_runtime")" &&
+            assert import_etcd_image "$victim" "$([ "$1" = podman ] && echo podman || echo docker)" && assert on_host "$victim" systemctl stop etcd || return 1
+        rm -rf "$(host_root "$victim")"/{opt/etcd,etc/containers/systemd/etcd.container,usr/local/bin/etcd,usr/lib/systemd/system/etcd.service,etc/init.d/etcd}
+        assert on_host "$victim" chown -R root: /var/lib/etcd /etc/ssl/etcd && assert write_layout "$1" && assert "start_$1" "$victim" &&
+            assert await 90 member_is_healthy "$victim" || return 1
+    done
+    [ "$1" = pod ] || { assert for_each_host install_agent && assert await_idle_cluster; } || return 1
+    verify_report "${cluster_hosts[@]}"
+}
+
+start_podman() { on_host "$1" systemctl start etcd; }
+start_docker() { on_host "$1" systemctl start etcd; }
+
+start_pod() {
+    local flags
+    mapfile -t flags <"$(host_root "$1")/etc/etcd/flags"
+    on_host_quietly "$1" docker rm -f etcd
+    on_host "$1" docker run -d --name etcd --net=host -v /var/lib/etcd:/var/lib/etcd -v /etc/ssl/etcd:/etc/ssl/etcd:ro \
+        "$etcd_image" /usr/local/bin/etcd "${flags[@]}" >/dev/null || return 1
+    # kubeadm's names for the certificates.
+    on_host "$1" sh -c 'mkdir -p /etc/kubernetes/pki/etcd && cd /etc/kubernetes/pki/etcd && cp /etc/ssl/etcd/ssl/ca.pem ca.crt &&
+        cp "$1.pem" healthcheck-client.crt && cp "$1-key.pem" healthcheck-client.key' sh "/etc/ssl/etcd/ssl/member-$1" &&
+        cp "$agent_package" "$(host_root "$1")/root/etcd-agent.deb" && on_host_quietly "$1" dpkg -i /root/etcd-agent.deb
+}
+
+# import_etcd_image HOST ENGINE: the image has etcd's static binaries where the official one does. The engines run inside
+# a container themselves, so they can use neither overlayfs nor a bridge.
+import_etcd_image() {
+    local directory
+    directory=$(host_root "$1")
+    printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n' >"$directory/etc/containers/storage.conf"
+    if [ "$2" = docker ]; then
+        echo '{"storage-driver": "vfs", "bridge": "none", "iptables": false, "ip6tables": false, "ip-forward": false}' >"$directory/etc/docker/daemon.json"
+        on_host "$1" systemctl unmask -q docker.service docker.socket containerd.service && on_host "$1" systemctl start docker || return 1
+    fi
+    on_host_quietly "$1" "$2" image inspect "$etcd_image" ||
+        tar -C "$etcd_binaries" --transform 's|^|usr/local/bin/|' -cf - etcd etcdctl etcdutl | on_host "$1" "$2" import - "$etcd_image" >/dev/null 2>&1
+}
+
+write_root_layout() {
+    cat >"$1/etc/etcd/etcd.conf"
+    write_etcd_unit "$1" User=root EnvironmentFile=/etc/etcd/etcd.conf ExecStart=/usr/bin/etcd
+}
+
+# A Quadlet. The agent finds the settings because the service loads them too.
+write_podman_layout() {
+    cat >"$1/etc/etcd/etcd.conf"
+    mkdir -p "$1/etc/containers/systemd"
+    printf '%s\n' '[Container]' "Image=$etcd_image" Exec=/usr/local/bin/etcd Network=host EnvironmentFile=/etc/etcd/etcd.conf \
+        Volume=/var/lib/etcd:/var/lib/etcd Volume=/etc/ssl/etcd:/etc/ssl/etcd:ro CgroupsMode=disabled \
+        '[Service]' EnvironmentFile=/etc/etcd/etcd.conf Restart=always RestartSec=5 >"$1/etc/containers/systemd/etcd.container"
+}
+
+# Like Kubespray: the wrapper is named etcd, and both Docker and systemd restart the container.
+write_docker_layout() {
+    cat >"$1/etc/etcd/etcd.conf"
+    printf '#!/bin/bash\n/usr/bin/docker run --restart=on-failure:5 --env-file=/etc/etcd/etcd.conf --net=host --name=etcd %s "$@"\n' \
+        "-v /var/lib/etcd:/var/lib/etcd -v /etc/ssl/etcd:/etc/ssl/etcd:ro $etcd_image /usr/local/bin/etcd" | install /dev/stdin "$1/usr/local/bin/etcd"
+    write_etcd_unit "$1" Type=simple User=root EnvironmentFile=/etc/etcd/etcd.conf 'ExecStartPre=-/usr/bin/docker rm -f etcd' \
+        ExecStart=/usr/local/bin/etcd 'ExecStop=/usr/bin/docker stop etcd' Restart=always RestartSec=15
+}
+
+write_pod_layout() { to_options | sed 's/^/--/' >"$1/etc/etcd/flags"; }
