@@ -147,6 +147,14 @@ public final class FindingSteps {
                         && finding.suspects(cluster).contains(member.member().id()))
                 .flatMap(member -> member.endpoint().stream())
                 .toList();
+        // A slow leader can lose an election before the command is run. etcdctl then tries the other endpoints.
+        List<URI> endpoints = Stream.concat(
+                        leader.stream(),
+                        cluster.observations().stream()
+                                .filter(member -> member.status().isPresent())
+                                .flatMap(member -> member.endpoint().stream()))
+                .distinct()
+                .toList();
         return cluster.statusByMember().keySet().stream()
                 .filter(member -> !leader.isEmpty()
                         && !member.learner()
@@ -156,7 +164,7 @@ public final class FindingSteps {
                 .map(voter -> List.of(
                         new NextStep(
                                 "To speed up writes, make " + names(List.of(voter.id())) + " the leader",
-                                EtcdctlCommand.of(leader, config) + " --command-timeout=30s move-leader "
+                                EtcdctlCommand.of(endpoints, config) + " --command-timeout=30s move-leader "
                                         + voter.id().hex()),
                         step))
                 .orElse(List.of(step));

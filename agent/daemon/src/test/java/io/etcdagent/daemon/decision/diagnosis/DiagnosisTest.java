@@ -190,6 +190,8 @@ final class DiagnosisTest {
         List<NextStep> steps =
                 EvidenceFixture.planFor(ClusterFixture.of(3).finding(slowLeader).finding(slowFollower));
         assertTrue(steps.get(0).text().endsWith("move-leader 8000000000000003"), steps::toString);
+        // Any of the members may be the leader by the time the command is run.
+        assertEquals(3, steps.get(0).text().split("://", -1).length - 1, steps::toString);
         assertFalse(EvidenceFixture.planFor(ClusterFixture.of(3).finding(slowFollower))
                 .toString()
                 .contains("move-leader"));
