@@ -34,16 +34,16 @@
 
     <!-- jetcd 0.8.7 pulls in both Netty 4.1 and 4.2 (192 duplicate classes). This gRPC version is built against
          Netty 4.2, so all dependencies converge on one Netty. -->
-    <netty.version>4.2.18.Final</netty.version>
-    <grpc.version>1.85.1</grpc.version>
-    <guava.version>33.6.0-jre</guava.version>
+    <netty.version>4.2.22.Final</netty.version>
+    <grpc.version>1.86.0</grpc.version>
+    <guava.version>33.8.0-jre</guava.version>
     <jetcd.version>0.8.7</jetcd.version>
     <!-- Must match the version that gRPC was built with. -->
     <protobuf.version>3.25.9</protobuf.version>
-    <httpcore.version>5.3.6</httpcore.version>
+    <httpcore.version>5.5.1</httpcore.version>
     <avaje-jsonb.version>3.11</avaje-jsonb.version>
     <picocli.version>4.7.7</picocli.version>
-    <slf4j.version>2.0.18</slf4j.version>
+    <slf4j.version>2.0.20</slf4j.version>
     <jspecify.version>1.0.0</jspecify.version>
     <junit.version>6.1.3</junit.version>
     <archunit.version>1.5.0</archunit.version>
@@ -92,6 +92,54 @@
         <groupId>io.etcd</groupId>
         <artifactId>jetcd-core</artifactId>
         <version>${jetcd.version}</version>
+        <!-- The agent uses jetcd's generated gRPC stubs on its own channels: jetcd's client has no deadlines, keeps
+             canceled calls running, and opens a new connection for every status request. Without the client, Vert.x, Failsafe
+             and google.rpc are never loaded, which saves 8 MB per node. -->
+        <exclusions>
+          <exclusion>
+            <groupId>io.vertx</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+          <exclusion>
+            <groupId>dev.failsafe</groupId>
+            <artifactId>failsafe</artifactId>
+          </exclusion>
+          <exclusion>
+            <groupId>com.google.api.grpc</groupId>
+            <artifactId>proto-google-common-protos</artifactId>
+          </exclusion>
+        </exclusions>
+      </dependency>
+      <dependency>
+        <groupId>io.etcd</groupId>
+        <artifactId>jetcd-grpc</artifactId>
+        <version>${jetcd.version}</version>
+        <exclusions>
+          <exclusion>
+            <groupId>io.vertx</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+          <exclusion>
+            <groupId>com.google.api.grpc</groupId>
+            <artifactId>proto-google-common-protos</artifactId>
+          </exclusion>
+        </exclusions>
+      </dependency>
+      <dependency>
+        <groupId>io.grpc</groupId>
+        <artifactId>grpc-protobuf</artifactId>
+        <version>${grpc.version}</version>
+        <exclusions>
+          <exclusion>
+            <groupId>com.google.api.grpc</groupId>
+            <artifactId>proto-google-common-protos</artifactId>
+          </exclusion>
+        </exclusions>
+      </dependency>
+      <dependency>
+        <groupId>io.avaje</groupId>
+        <artifactId>avaje-json-core</artifactId>
+        <version>${avaje-jsonb.version}</version>
       </dependency>
       <dependency>
         <groupId>com.google.protobuf</groupId>
@@ -102,6 +150,12 @@
         <groupId>com.google.guava</groupId>
         <artifactId>guava</artifactId>
         <version>${guava.version}</version>
+      </dependency>
+      <dependency>
+        <!-- gRPC and Guava disagree about its version. -->
+        <groupId>com.google.errorprone</groupId>
+        <artifactId>error_prone_annotations</artifactId>
+        <version>2.52.0</version>
       </dependency>
       <dependency>
         <groupId>org.apache.httpcomponents.core5</groupId>

@@ -16,6 +16,10 @@
   <dependencies>
     <dependency>
       <groupId>io.avaje</groupId>
+      <artifactId>avaje-json-core</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.avaje</groupId>
       <artifactId>avaje-jsonb</artifactId>
     </dependency>
     <dependency>

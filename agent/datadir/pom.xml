@@ -21,6 +21,10 @@
     </dependency>
     <dependency>
       <groupId>io.avaje</groupId>
+      <artifactId>avaje-json-core</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.avaje</groupId>
       <artifactId>avaje-jsonb</artifactId>
     </dependency>
     <dependency>
