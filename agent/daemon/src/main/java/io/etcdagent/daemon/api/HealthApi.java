@@ -17,7 +17,6 @@ import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
-import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.HealthChecks;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.GateCheck;
@@ -182,7 +181,7 @@ public final class HealthApi implements AgentApi.Health {
                         finding.id().wireName(),
                         finding.suspects(view).stream().map(MemberId::hex).toList(),
                         finding.describeWithSource(view),
-                        finding.is(Symptom.Category.WARNING),
+                        finding.isWarning(view),
                         finding.isReported() ? finding.member().hex() : null,
                         finding.source().age().orElse(Duration.ZERO).toMillis(),
                         findingSteps.apply(finding, view)))

@@ -53,7 +53,7 @@ public final class PeerConnectivityGate {
     public static GateView afterStart(ClusterView cluster, Set<GateId> overrides) {
         return cluster.localMember().stream()
                 .flatMap(local -> cluster.findingsAbout(local).stream())
-                .filter(Finding::isLocalPeerFailure)
+                .filter(finding -> finding.isLocalPeerFailure() && !finding.isWarning(cluster))
                 .findFirst()
                 .map(finding -> fail(finding.describeWithSource(cluster), NextStep.diagnose()))
                 .orElseGet(() -> pass("No new peer connection of this member has failed."))

@@ -498,7 +498,8 @@ public record ClusterView(
     private FailureTolerance failureTolerance(List<Member> voters) {
         long healthyVoters = voters.stream()
                 .filter(voter -> problems(voter).isEmpty()
-                        && findingsAbout(voter).stream().noneMatch(ClusterView::isUnreliable))
+                        && findingsAbout(voter).stream()
+                                .noneMatch(finding -> isUnreliable(finding) && !finding.isWarning(this)))
                 .count();
         return FailureTolerance.of(voters.size(), (int) healthyVoters);
     }

@@ -97,6 +97,12 @@ public record Finding(
         return isLocalPeerFailure() && !peers.equals(List.of(member));
     }
 
+    /** Returns whether this leaves the cluster healthy. Nobody uses the peer port of a sole member until a host joins. */
+    public boolean isWarning(ClusterView view) {
+        return is(Symptom.Category.WARNING)
+                || (isLocalPeerFailure() && view.observations().size() == 1);
+    }
+
     public DiagnosisId id() {
         return symptom == Symptom.DOWN
                 ? WireEnum.find(DiagnosisId.values(), detail).orElse(symptom.diagnosis())

@@ -170,7 +170,7 @@ public final class HealthReporter {
 
     private static boolean explainsOutage(Finding finding, ClusterView view) {
         return finding.is(Symptom.Category.FAULT)
-                || finding.is(Symptom.Category.CONNECTION)
+                || (finding.is(Symptom.Category.CONNECTION) && !finding.isWarning(view))
                 || view.slowLeader().equals(Optional.of(finding))
                 || view.find(finding.member())
                         .filter(member -> !view.isServing(member) && finding.explainsOutageOf(member, view))

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -53,5 +54,12 @@ class PeerConnectivityGateTest {
         assertFalse(allowsStop(ClusterFixture.of(3).flapping(3)));
         assertTrue(allowsStop(ClusterFixture.of(3).flapping(1)));
         assertTrue(allowsStop(ClusterFixture.of(5).flapping(3)));
+    }
+
+    @Test
+    void afterStart_soleMemberWithUnusedPeerUrl_passes() {
+        ClusterView cluster = ClusterFixture.of(1).peerFails(Symptom.REFUSED, 1).cluster();
+
+        assertTrue(PeerConnectivityGate.afterStart(cluster, Set.of()).passed());
     }
 }
