@@ -35,7 +35,7 @@ SOURCE_DATE_EPOCH=$(date -d "$(pom_value project.build.outputTimestamp)" +%s)
 export SOURCE_DATE_EPOCH
 
 # Prints the minimum glibc version that the native code requires.
-glibc_version() { grep -aoh 'GLIBC_2[.][0-9]*' "$lib_dir"/etcd-agent "$lib_dir"/*.so | sort -Vu | tail -n 1 | cut -d _ -f 2; }
+glibc_version() { required_glibc "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
 
 links_against() { grep -aqF "$1" "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
 

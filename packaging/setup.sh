@@ -80,6 +80,17 @@ choose_jdk() {
 
 latest_jdk() { list_jdks | sort -rn -k 1,1 | sed -n '1s/^[0-9]* //p'; }
 
+# Prints the JDK 25 with the latest update, for the native binary, or nothing if there is none.
+native_jdk() {
+    local home
+    list_jdks | sed -n 's/^25 //p' | while read -r home; do
+        printf '%s %s\n' "$(sed -n 's/^JAVA_VERSION="\(.*\)"/\1/p' "$home/release")" "$home"
+    done | sort -rVs -k 1,1 | sed -n '1s/^[^ ]* //p'
+}
+
+# required_glibc FILE…: prints the oldest version of glibc with which these binaries work.
+required_glibc() { grep -aoh 'GLIBC_2[.][0-9]*' "$@" | sort -Vu | tail -n 1 | cut -d _ -f 2; }
+
 # Prints the runtime of the package to test: "native" if this machine can build the native binary, or else "jvm".
 package_runtime() {
     if [ "$(uname -m)" = x86_64 ] && [[ $'\n'$(list_jdks) = *$'\n25 '* ]]; then echo native; else echo jvm; fi

@@ -25,7 +25,7 @@ main() {
     # Run require in a subshell: it exits if apt does not have this JDK, as on Debian 12, and the error message below is
     # more helpful.
     (require "jdk-$jdk_version") || true
-    jdk=$(list_jdks | sed -n "s/^$jdk_version //p" | head -n 1)
+    jdk=$(native_jdk)
     [ -n "$jdk" ] || die "JDK $jdk_version is required to build the native binary (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
     require mvn cc strip unzip
     local cache_entry

@@ -106,7 +106,10 @@ final class EtcdAgentCtl {
         @Override
         public String[] getVersion() {
             String version = EtcdAgentCtl.class.getPackage().getImplementationVersion();
-            return new String[] {"etcd-agentctl " + (version == null ? "(unknown version)" : version)};
+            return new String[] {
+                "etcd-agentctl " + (version == null ? "(unknown version)" : version) + " (Java "
+                        + System.getProperty("java.version") + ")"
+            };
         }
     }
 

@@ -56,7 +56,7 @@ public final class Main {
                                configuration, and any problems. Reads /etc/default/etcd-agent, and connects to etcd.
                                When run as root, switches to etcd's user for the checks.
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
-              --version        Print the version.
+              --version        Print the version, and that of the Java runtime.
 
             No configuration is needed on a typical host. The agent discovers the member's URL, certificates,
             name and directories from etcd's systemd unit (Environment=, EnvironmentFile=, ExecStart= flags
@@ -110,7 +110,7 @@ public final class Main {
             case "" -> main.serve();
             case "--help", "-h" -> main.printHelp();
             case "--version" -> {
-                out.println("etcd-agent " + version());
+                out.println("etcd-agent " + version() + " (Java " + System.getProperty("java.version") + ")");
                 yield 0;
             }
             // This check reports what the agent can read, so it must not have access to additional files.

@@ -97,7 +97,8 @@ class MainTest {
         assertEquals(0, version.status());
         assertEquals(1, version.out().size());
         assertTrue(
-                version.out().get(0).matches("etcd-agent \\S+"), version.out().toString());
+                version.out().get(0).matches("etcd-agent \\S+ \\(Java \\d\\S*\\)"),
+                version.out().toString());
     }
 
     @ParameterizedTest
