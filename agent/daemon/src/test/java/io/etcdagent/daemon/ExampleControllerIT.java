@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -16,6 +17,7 @@ import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
+import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -26,6 +28,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -33,7 +36,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests the example controller with the agents of two real clusters. */
+/** Tests the example controllers with the agents of two real clusters. */
 @Tag("long")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class ExampleControllerIT {
@@ -112,6 +115,43 @@ final class ExampleControllerIT {
         return agents.all().stream()
                 .map(agent -> agent.etcd().orElseThrow().pid())
                 .toList();
+    }
+
+    private static ProcessResult runJavaExample(TestAgent agent) throws Exception {
+        String libraries = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
+                .filter(entry -> entry.matches(".*/(jnr-|jffi-|asm-|gson-)[^/]*"))
+                .collect(Collectors.joining(File.pathSeparator));
+        Process program = new ProcessBuilder(
+                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        "-cp",
+                        libraries,
+                        PROGRAM.resolveSibling("RestartIfHealthy.java").toString(),
+                        agent.socket().toString(),
+                        "a test")
+                .redirectOutput(directory.resolve("java.out").toFile())
+                .redirectError(directory.resolve("java.err").toFile())
+                .start();
+        return awaitExit(program, "java");
+    }
+
+    @Test
+    void javaExample_restartsOnlyInHealthyCluster() throws Exception {
+        second.awaitHealthy();
+        long initialPid = pids(second).get(0);
+
+        ProcessResult restarted = runJavaExample(second.get(0));
+
+        assertEquals(0, restarted.status(), restarted.toString());
+        assertTrue(restarted.out().endsWith("is healthy.\nstate: succeeded\n"), restarted.out());
+        assertNotEquals(initialPid, pids(second).get(0));
+
+        second.get(1).runToSuccess(OperationKind.STOP);
+        ProcessResult skipped = runJavaExample(second.get(0));
+        second.get(1).runToSuccess(OperationKind.START);
+        second.awaitHealthy();
+
+        assertEquals(1, skipped.status(), skipped.toString());
+        assertTrue(skipped.err().contains("Nothing was restarted"), skipped.err());
     }
 
     @Test
