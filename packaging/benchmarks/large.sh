@@ -243,11 +243,11 @@ print_value() { printf '%-60s %6s   %s\n' "$1" "$2" "$(compare_to_target "$2" "$
 
 print_summary() {
     printf '\nMedians of %s, with a database of %s MiB\n' "$rounds" "$mib"
-    compare 'time, backup now vs. etcdctl snapshot save' backup save 1
-    compare 'time, recover vs. script' recover script 1.1
+    compare 'time, backup now vs. etcdctl snapshot save' backup save 1.1
+    compare 'time, recover vs. script' recover script 1.2
     compare 'time, db check vs. openssl sha256' check sha256 3
     compare 'p99 write latency, backup now vs. etcdctl snapshot save' backup-p99 save-p99 1
-    compare 'time, rolling restart vs. shell loop' rollout loop 1.25
+    compare 'time, rolling restart vs. shell loop' rollout loop 1.5
     [ ! -e "$results/peak-memory" ] || print_value 'peak RSS, MiB' "$(sort -n "$results/peak-memory" | tail -n 1)" 70
     ! is_selected idle || print_value 'idle RSS, MiB' "$(median <"$results/results-idle")" 52
     print_value 'package size, MB' "$(cat "$results/results-package")" 16

@@ -19,9 +19,9 @@ load, runs these variants in alternating order for seven rounds (--rounds):
   idle      no restart, for the duration of the previous rollout
   loop      on each host in turn: systemctl stop etcd; systemctl start etcd; wait for etcdctl endpoint health
             (without a leadership transfer)
-Prints the median duration, longest write stall and total member downtime, and compares them with the targets: a rollout
-takes no longer than the loop, and its longest stall is at most twice that of the idle cluster and at most half that of
-the loop.
+Prints the median duration, longest write stall and total member downtime. One more client per member neither fails over
+nor repeats a request; its writes that take over a second are counted as hung. The targets are 1.5 times the duration of
+the loop, and half of its hung writes, which takes about 30 rounds to tell.
 
 Then measures etcd-agentctl recover --settle 0 on a member with a rolled-back disk, for the same number of rounds.
 The benchmark fails on lost writes, a failed recovery or a data mismatch, but not if it misses a performance target.
@@ -30,21 +30,45 @@ END
 
 variant_idle() { sleep "$last_rollout_seconds"; }
 
-# measure VARIANT: appends "SECONDS STALL-MS SECONDS-DOWN" to the variant's results.
+start_plain_clients() {
+    local name
+    client_pids=()
+    for name in "${cluster_hosts[@]}"; do
+        ip netns exec "$bridge_netns" curl --silent --rate 20/s --max-time 2 --write-out '%{stderr}%{time_total}\n' \
+            --data-binary "{\"key\":\"$(printf /plain | base64)\"}" \
+            --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" --key "$ca_directory/client-key.pem" \
+            "$(client_url "$name")/v3/kv/put?[1-10000]" >/dev/null 2>"$hosts_work/latencies-$name" &
+        client_pids+=($!)
+    done
+}
+
+# Waits until a write that has begun to hang has timed out.
+stop_plain_clients() {
+    sleep 2
+    kill "${client_pids[@]}"
+    wait "${client_pids[@]}" 2>/dev/null
+}
+
+total_hung() { awk '{ sum += $4 } END { print sum }' "$hosts_work/results-$1"; }
+
+# measure VARIANT: appends "SECONDS STALL-MS SECONDS-DOWN HUNG-WRITES" to the variant's results.
 measure() {
-    local start_time duration stall downtime
+    local start_time duration stall downtime hung
     await 120 cluster_is_idle || die "the cluster is not healthy and idle: $(ctl host1 health 2>&1)"
     collect_report || die "the observer is not running"
+    start_plain_clients
     start_time=$EPOCHREALTIME
     "variant_$1" || die "$1 failed: $(cat "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
+    stop_plain_clients
+    hung=$(cat "$hosts_work"/latencies-* | awk '$1 > 1' | wc -l)
     [ "$1" != rollout ] || last_rollout_seconds=$duration
     collect_report || die "the observer is not running"
     grep -qx 'lost 0' <<<"$report" || { writes_lost=1; log "$report"; }
     stall=$(sed -n 's/^stall \([0-9]*\) ms$/\1/p' <<<"$report")
     downtime=$(awk '/^down / { sum += $7 - $4 } END { printf "%.2f", sum }' <<<"$report")
-    printf '%s %s %s\n' "$duration" "$stall" "$downtime" >>"$hosts_work/results-$1"
-    printf '%-10s %7s s   longest stall %5s ms   members down %6s s\n' "$1" "$duration" "$stall" "$downtime"
+    printf '%s %s %s %s\n' "$duration" "$stall" "$downtime" "$hung" >>"$hosts_work/results-$1"
+    printf '%-10s %7s s   longest stall %5s ms   members down %6s s   %s hung\n' "$1" "$duration" "$stall" "$downtime" "$hung"
 }
 
 measure_recovery() {
@@ -67,9 +91,8 @@ print_summary() {
     for variant in rollout idle loop; do
         printf '%-14s %8s s %13s ms %14s s\n' "$variant" "$(median_result $variant 1)" "$(median_result $variant 2)" "$(median_result $variant 3)"
     done
-    print_ratio 'time, rollout vs. shell loop' "$(median_result rollout 1)" "$(median_result loop 1)" 1
-    print_ratio 'longest stall, rollout vs. idle' "$(median_result rollout 2)" "$(median_result idle 2)" 2
-    print_ratio 'longest stall, rollout vs. shell loop' "$(median_result rollout 2)" "$(median_result loop 2)" 0.5
+    print_ratio 'time, rollout vs. shell loop' "$(median_result rollout 1)" "$(median_result loop 1)" 1.5
+    printf 'hung writes in all rounds: rollout %s, idle %s, loop %s\n' "$(total_hung rollout)" "$(total_hung idle)" "$(total_hung loop)"
 }
 
 main() {

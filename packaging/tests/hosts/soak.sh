@@ -10,8 +10,8 @@ usage() {
 usage: bash packaging/tests/hosts/soak.sh [--minutes N] [--faults]
 
 Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh. For N minutes
-(120 by default), runs a rolling restart under load every minute, and prints each agent's memory, file descriptors and
-threads every five minutes.
+(120 by default), runs a rolling restart under load, a backup and scrapes every minute. Prints each agent's memory, file
+descriptors and threads, and the number of the agents' keys in etcd, every five minutes.
 
   --faults   run rollouts back to back with random faults: agents are killed or frozen for up to 80 s, and hosts are
              partitioned for up to 40 s
@@ -70,6 +70,16 @@ partition() {
     host_reconnect "$1"
 }
 
+# back_up_and_scrape HOST UNTIL: takes a backup, and then scrapes every agent until $SECONDS has reached UNTIL.
+back_up_and_scrape() {
+    local name
+    exits_with 0 ctl "$1" backup now || return 1
+    while [ "$SECONDS" -lt "$2" ]; do
+        for name in "${cluster_hosts[@]}"; do exits_with 0 api "$name" /metrics && output_contains etcd_agent_ || return 1; done
+        sleep 5
+    done
+}
+
 # print_resource_usage MINUTES ROLLOUTS
 print_resource_usage() {
     local name
@@ -79,6 +89,7 @@ print_resource_usage() {
             printf "%4s min %4s rollouts  %s  %5.1f MiB  %3d descriptors  %3d threads\n" "$1" "$2" "$(hostname)" \
                 "$(awk "/^VmRSS/ { print \$2 / 1024 }" status)" "$(ls fd | wc -l)" "$(ls task | wc -l)"' sh "$1" "$2"
     done
+    printf '%4s min %4s rollouts  %s keys\n' "$1" "$2" "$(etcdctl_on host1 get --prefix /etcd-agent/ --limit 1 -w fields | sed -n 's/^"Count" : //p')"
 }
 
 # Checks the latest report for overlapping outages and lost writes.
@@ -116,7 +127,7 @@ main() {
             print_resource_usage $((5 * reports)) "$rollouts"
             collect_report && check_invariants || status=1
         fi
-        [ -n "$faults" ] || [ "$SECONDS" -ge "$next" ] || sleep $((next - SECONDS))
+        [ -n "$faults" ] || back_up_and_scrape "${cluster_hosts[rollouts % ${#cluster_hosts[@]}]}" "$next" || status=1
     done
     if [ -n "$faults" ]; then
         rm "$hosts_work/faults"
