@@ -12,7 +12,7 @@ scenario_platform_helper_unavailable() {
     assert on_host host1 systemctl stop etcd-agent-helper.socket && assert exits_with 2 on_host host1 etcd-agent --check-config &&
         assert output_contains 'cannot stop or start etcd' && assert exits_with 3 ctl host1 gates && assert output_contains unit-state &&
         assert exits_with 3 ctl host1 rolling-restart -y && assert exits_with 3 ctl host1 restart && assert run_printed host1 /usr/lib/etcd-agent/ &&
-        assert await 60 ctl_quietly host1 gates
+        assert await 60 on_host_quietly host1 etcd-agentctl gates
 }
 
 scenario_platform_missing_credentials() {
@@ -78,8 +78,6 @@ scenario_platform_without_unit() {
         assert on_host_quietly host1 docker start etcd && assert await_idle_cluster && assert exits_with 0 ctl host1 defragment
 }
 
-ctl_quietly() { ctl "$@" >/dev/null 2>&1; }
-
 # run_printed HOST PREFIX [IMAGE]: runs the command in $output that starts with PREFIX.
 run_printed() {
     local command
@@ -95,7 +93,7 @@ check_daily_work() {
         install_cluster_key "$name" || return 1
     done
     assert exits_with 0 ctl host1 health && assert exits_with 0 ctl host1 prefixes && assert output_contains /written &&
-        assert await 60 ctl_quietly host1 rolling-restart --dry-run --hook marker &&
+        assert await 60 on_host_quietly host1 etcd-agentctl rolling-restart --dry-run --hook marker &&
         assert exits_with 0 ctl host1 rolling-restart -y --hook marker --settle 0 &&
         assert exits_with 0 on_host host1 journalctl -u etcd-agent-hook@marker -o cat && assert output_contains 'hook with 0 arguments' &&
         assert output_lacks TARGET_VERSION && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}"
@@ -134,15 +132,13 @@ move_to_containers() {
         assert on_host_quietly "$victim" dpkg --purge "$(package_name "$agent_runtime")" &&
             assert import_etcd_image "$victim" "$([ "$1" = podman ] && echo podman || echo docker)" && assert on_host "$victim" systemctl stop etcd || return 1
         rm -rf "$(host_root "$victim")"/{opt/etcd,etc/containers/systemd/etcd.container,usr/local/bin/etcd,usr/lib/systemd/system/etcd.service,etc/init.d/etcd}
-        assert on_host "$victim" chown -R root: /var/lib/etcd /etc/ssl/etcd && assert write_layout "$1" && assert "start_$1" "$victim" &&
+        assert on_host "$victim" chown -R root: /var/lib/etcd /etc/ssl/etcd && assert write_layout "$1" &&
+            if [ "$1" = pod ]; then assert start_pod "$victim"; else assert on_host "$victim" systemctl start etcd; fi &&
             assert await 90 member_is_healthy "$victim" || return 1
     done
     [ "$1" = pod ] || { assert for_each_host install_agent && assert await_idle_cluster; } || return 1
     verify_report "${cluster_hosts[@]}"
 }
-
-start_podman() { on_host "$1" systemctl start etcd; }
-start_docker() { on_host "$1" systemctl start etcd; }
 
 start_pod() {
     local flags

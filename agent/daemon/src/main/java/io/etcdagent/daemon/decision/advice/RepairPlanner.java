@@ -130,11 +130,13 @@ public final class RepairPlanner {
 
     /** Returns whether the later rows would stop or start an etcd that has no unit. */
     private boolean needsUnit() {
+        if (!state.host().node().unitKind().equals(NodeIdentity.NO_UNIT)) {
+            return false;
+        }
         boolean fixable = state.process() != ProcessState.UNKNOWN
                 && (hasRemedy(Urgency.BLOCKING) || hasLocalFault() || hasSlowLeader());
-        return state.host().node().unitKind().equals(NodeIdentity.NO_UNIT)
-                && (state.cluster().isSplit()
-                        || (!fixable && !runsRestoredCluster() && (!isServing() || needsReplacement())));
+        return state.cluster().isSplit()
+                || (!fixable && !runsRestoredCluster() && (!isServing() || needsReplacement()));
     }
 
     private Plan repairWithoutAgent() {
