@@ -4,7 +4,14 @@
 # shellcheck disable=SC2016,SC2034,SC2154 # variables expand on the test host, or are shared with test.sh
 
 scenario_platform_unit() {
-    assert on_host host1 test ! -e /usr/bin/pkaction && assert check_daily_work && assert check_recovery
+    assert on_host host1 test ! -e /usr/bin/pkaction && assert check_daily_work && assert check_recovery &&
+        assert reload_changes_runtime_directory
+}
+
+# DefinitionCache relies on this.
+reload_changes_runtime_directory() {
+    # shellcheck disable=SC2016 # expanded on the test host
+    on_host host1 sh -c 'before=$(stat -c %z /run/systemd) && systemctl daemon-reload && [ "$(stat -c %z /run/systemd)" != "$before" ]'
 }
 
 # The gates and --check-config must not promise what the helper would refuse.

@@ -71,8 +71,13 @@ public record ServiceDefinition(
      */
     public record EnvironmentFileEntry(String path, boolean optional) {}
 
-    /** Reads the definition from systemd. A missing unit is reported through {@link #loadState()}. */
-    public static ServiceDefinition read(Systemctl systemctl, UnitName unit) throws SystemdException {
+    /** A source of definitions. */
+    @FunctionalInterface
+    public interface Reader {
+        ServiceDefinition read(UnitName unit) throws SystemdException;
+    }
+
+    static ServiceDefinition read(Systemctl systemctl, UnitName unit) throws SystemdException {
         Map<String, List<String>> properties = systemctl.showAll(unit, PROPERTIES);
         return new ServiceDefinition(
                 unit,
@@ -128,7 +133,7 @@ public record ServiceDefinition(
                 : List.of();
     }
 
-    private static long parseMainPid(String output) {
+    static long parseMainPid(String output) {
         return output.matches("\\d{1,18}") ? Long.parseLong(output) : 0;
     }
 }

@@ -19,7 +19,8 @@ public final class Systemctl {
     public static final String HELPER_REPAIR_COMMAND =
             "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent-helper.socket etcd-agent";
 
-    private static final long MAX_JOB_POLL_MILLIS = 200;
+    private static final long MAX_JOB_POLL_MILLIS = 500;
+    private static final long EXIT_POLL_MILLIS = 5;
 
     private final String program;
     private final PrivilegedHelper helper;
@@ -68,6 +69,11 @@ public final class Systemctl {
         return values;
     }
 
+    /** Reads the definition of a service. A missing unit is reported through {@link ServiceDefinition#loadState()}. */
+    public ServiceDefinition definition(UnitName unit) throws SystemdException {
+        return ServiceDefinition.read(this, unit);
+    }
+
     /**
      * Queues a start job without waiting for it, because an etcd unit with {@code Type=notify} does not become ready
      * until there is a quorum.
@@ -84,17 +90,34 @@ public final class Systemctl {
         long startNanos = System.nanoTime();
         request("stop", unit);
         try {
-            while (isJob(show(unit, List.of("Job")).getOrDefault("Job", ""))) {
+            while (true) {
+                Map<String, String> state = show(unit, List.of("Job", "MainPID"));
+                if (!isJob(state.getOrDefault("Job", ""))) {
+                    return;
+                }
                 Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
                 if (elapsed.compareTo(stopTimeout) > 0) {
                     throw new SystemdException(
                             "the stop of " + unit + " timed out after " + stopTimeout.toMillis() + " ms");
                 }
-                Thread.sleep(Math.min(elapsed.toMillis() / 10, MAX_JOB_POLL_MILLIS));
+                awaitExit(ServiceDefinition.parseMainPid(state.getOrDefault("MainPID", "")), elapsed);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new SystemdException("the stop of " + unit + " was interrupted", e);
+        }
+    }
+
+    /** Waits until the next query of a stop job is due. The job usually ends right after the main process. */
+    private static void awaitExit(long mainPid, Duration elapsed) throws InterruptedException {
+        ProcessHandle process = mainPid == 0 ? null : ProcessHandle.of(mainPid).orElse(null);
+        if (process == null) {
+            Thread.sleep(Math.min(EXIT_POLL_MILLIS + elapsed.toMillis() / 50, MAX_JOB_POLL_MILLIS));
+            return;
+        }
+        // ProcessHandle.onExit() checks a process that is not a child only every 300 ms.
+        for (long waited = 0; waited < MAX_JOB_POLL_MILLIS && process.isAlive(); waited += EXIT_POLL_MILLIS) {
+            Thread.sleep(EXIT_POLL_MILLIS);
         }
     }
 

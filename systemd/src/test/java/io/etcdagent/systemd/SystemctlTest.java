@@ -105,6 +105,17 @@ class SystemctlTest {
     }
 
     @Test
+    void stop_mainProcessIsRunning_doesNotQuerySystemdInTightLoop() throws Exception {
+        Path queries = directory.resolve("queries");
+        Systemctl systemctl = systemctl("echo >>'" + queries + "'; echo Job=17; echo MainPID="
+                + ProcessHandle.current().pid());
+
+        assertThrows(SystemdException.class, () -> systemctl.stop(ETCD, Duration.ofMillis(400)));
+
+        assertTrue(Files.readAllLines(queries).size() <= 2);
+    }
+
+    @Test
     void stop_jobNeverEnds_timesOut() throws Exception {
         Systemctl systemctl = systemctl("echo Job=17");
 

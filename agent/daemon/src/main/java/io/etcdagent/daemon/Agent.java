@@ -227,7 +227,7 @@ public final class Agent implements AutoCloseable {
         preflightMonitor = new PreflightMonitor(
                 this::rememberVolumes,
                 () -> runPreflight(latestView()),
-                pendingRestart::check,
+                () -> pendingRestart.check(cluster.health().runningUnit()),
                 cluster::latestView,
                 time);
         replacement = newReplacementServices();

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.files.StateDirectory;
+import io.etcdagent.daemon.host.systemd.DefinitionCache;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.HookType;
 import io.etcdagent.daemon.host.systemd.Hooks;
@@ -58,6 +59,9 @@ public class Platform {
     private static final UnitName RESCUE_TIMER = new UnitName("etcd-agent-rescue.timer");
     private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
+
+    private final DefinitionCache definitions =
+            new DefinitionCache(new Systemctl(SYSTEMCTL_TIMEOUT)::definition, Path.of("/"));
 
     /** Returns the environment file of the agent's service. */
     Path defaultsFile() {
@@ -99,7 +103,7 @@ public class Platform {
         if (!isRoot()) {
             return Optional.empty();
         }
-        ServiceDefinition service = ServiceDefinition.read(new Systemctl(SYSTEMCTL_TIMEOUT), unit);
+        ServiceDefinition service = definitions.read(unit);
         List<Path> files = new ArrayList<>(List.of(defaultsFile()));
         if (exportsUnitFiles) {
             service.environmentFiles().forEach(entry -> files.add(Path.of(entry.path())));
@@ -116,8 +120,8 @@ public class Platform {
         }
     }
 
-    private static EtcdDiscovery discovery() {
-        return new EtcdDiscovery(new Systemctl(SYSTEMCTL_TIMEOUT), Path.of("/proc"), System.getenv());
+    private EtcdDiscovery discovery() {
+        return new EtcdDiscovery(definitions, Path.of("/proc"), System.getenv());
     }
 
     /**

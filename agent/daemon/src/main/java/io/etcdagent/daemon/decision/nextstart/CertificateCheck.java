@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.certificates.AgentPem;
+import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.net.URI;
@@ -66,7 +67,7 @@ final class CertificateCheck {
                 settings.names().stream().map(settings::get).toList(),
                 Stream.concat(files(settings).stream(), agentCa.stream())
                         .map(file -> List.of(
-                                ResultCache.fingerprint(file),
+                                Fingerprint.of(file),
                                 CertificateFile.read(file).certificates().stream()
                                         .map(info -> isValid(info, now))
                                         .toList()))

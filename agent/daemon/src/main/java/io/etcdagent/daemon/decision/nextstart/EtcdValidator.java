@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdOutput;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.protocol.ShellWords;
@@ -70,7 +71,7 @@ final class EtcdValidator {
 
     /** Returns the version of the binary, or empty if it reports none. */
     Optional<EtcdVersion> version(NextStart nextStart, Deadline deadline) throws IOException {
-        return versionCache.get(ResultCache.fingerprint(nextStart.program()), () -> {
+        return versionCache.get(Fingerprint.of(nextStart.program()), () -> {
             Matcher matcher = VERSION.matcher(
                     run(nextStart, deadline, List.of("--version"), Map.of()).stdout());
             return matcher.find() ? EtcdVersion.parse(matcher.group(1)) : Optional.empty();
@@ -88,8 +89,8 @@ final class EtcdValidator {
                 nextStart.command(),
                 nextStart.configFile(),
                 nextStart.settings().workingDirectory(),
-                ResultCache.fingerprint(nextStart.program()),
-                files.stream().map(ResultCache::fingerprint).toList());
+                Fingerprint.of(nextStart.program()),
+                files.stream().map(Fingerprint::of).toList());
         return validationCache.get(
                 cacheKey,
                 () -> nextStart.configFile().isPresent()

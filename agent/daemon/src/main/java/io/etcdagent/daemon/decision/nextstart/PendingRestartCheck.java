@@ -3,6 +3,7 @@ package io.etcdagent.daemon.decision.nextstart;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -81,8 +82,13 @@ public final class PendingRestartCheck {
 
     /** Compares the running etcd with what the next start would use. Calls systemd and rereads the files. */
     public PendingRestart check() {
+        return check(Optional.empty());
+    }
+
+    /** Like {@link #check()}, but asks systemd for the unit's state only if it is not given. */
+    public PendingRestart check(Optional<UnitState> currentState) {
         try {
-            UnitState state = unit.state();
+            UnitState state = currentState.isPresent() ? currentState.get() : unit.state();
             if (state.mainPid() == 0 || state.invocationId().isEmpty()) {
                 return PendingRestart.unknown(Notice.of("etcd is not running.").withNext(NextStep.diagnose()));
             }
@@ -158,7 +164,7 @@ public final class PendingRestartCheck {
         Path program = nextStart.sources().wrapper().isEmpty() ? nextStart.program() : process.executablePath();
         // Files.mismatch does not read the content if both paths refer to the same file.
         boolean replaced = binaryCache.get(
-                List.of(ResultCache.fingerprint(process.executable()), ResultCache.fingerprint(program)),
+                List.of(Fingerprint.of(process.executable()), Fingerprint.of(program)),
                 () -> Files.mismatch(process.executable(), program) >= 0);
         return replaced ? Optional.of(program) : Optional.empty();
     }

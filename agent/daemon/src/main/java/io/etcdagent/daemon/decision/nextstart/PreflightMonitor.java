@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class PreflightMonitor implements AutoCloseable {
 
-    /** Each check runs systemctl, and settings rarely change. */
+    /** Settings rarely change. */
     private static final Duration CHECK_INTERVAL = Duration.ofMinutes(5);
 
     /** At boot, etcd's disk may be mounted after this agent has started. */

@@ -1,9 +1,5 @@
 package io.etcdagent.daemon.decision.nextstart;
 
-import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -36,14 +32,5 @@ final class ResultCache<V> {
         V result = computation.compute();
         entry = isReusable.test(result) ? Map.entry(key, result) : null;
         return result;
-    }
-
-    /** Returns a value that changes when the file is written or replaced, or its permissions change. */
-    static Object fingerprint(Path file) {
-        try {
-            return List.of(file, Files.readAttributes(file, "unix:dev,ino,size,ctime"));
-        } catch (IOException e) {
-            return file;
-        }
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.files.PathLookup;
 import io.etcdagent.daemon.host.files.Sha256;
 import java.io.IOException;
@@ -47,10 +48,9 @@ record StartupInput(String name, List<String> values, List<Path> files, List<Pat
         for (Path file : files) {
             boolean hashable =
                     Files.size(file) <= MAX_HASHED_BYTES && Files.isRegularFile(file) && Files.isReadable(file);
-            digest.update(
-                    hashable
-                            ? Files.readAllBytes(file)
-                            : ResultCache.fingerprint(file).toString().getBytes(StandardCharsets.UTF_8));
+            // Digests are saved, so this format must not change.
+            String metadata = List.of(file, Fingerprint.of(file).attributes()).toString();
+            digest.update(hashable ? Files.readAllBytes(file) : metadata.getBytes(StandardCharsets.UTF_8));
         }
         return HexFormat.of().formatHex(digest.digest());
     }

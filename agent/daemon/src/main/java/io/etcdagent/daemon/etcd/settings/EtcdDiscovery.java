@@ -10,7 +10,6 @@ import io.etcdagent.daemon.host.systemd.UnmanagedUnit;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
-import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
@@ -36,7 +35,7 @@ import java.util.stream.Stream;
  */
 public final class EtcdDiscovery {
 
-    private final Systemctl systemctl;
+    private final ServiceDefinition.Reader definitions;
     private final Path proc;
     private final Map<String, String> processEnvironment;
 
@@ -46,8 +45,8 @@ public final class EtcdDiscovery {
      * @param proc the mount point of procfs, normally {@code /proc}
      * @param processEnvironment the environment of this process, see {@link EnvironmentFile#read(Path, Map)}
      */
-    public EtcdDiscovery(Systemctl systemctl, Path proc, Map<String, String> processEnvironment) {
-        this.systemctl = systemctl;
+    public EtcdDiscovery(ServiceDefinition.Reader definitions, Path proc, Map<String, String> processEnvironment) {
+        this.definitions = definitions;
         this.proc = proc;
         this.processEnvironment = processEnvironment;
     }
@@ -132,7 +131,7 @@ public final class EtcdDiscovery {
     private DiscoveryResult discover(UnitName unit, Deployment deployment) {
         ServiceDefinition service;
         try {
-            service = ServiceDefinition.read(systemctl, unit);
+            service = definitions.read(unit);
         } catch (SystemdException e) {
             return DiscoveryResult.unknown(List.of(ConfigProblem.blocking(String.valueOf(e.getMessage()))));
         }
@@ -170,7 +169,7 @@ public final class EtcdDiscovery {
      */
     public NextStart readNextStart(Deployment deployment) throws UnitException {
         UnitName unit = deployment.unit().orElseThrow(UnmanagedUnit::refusal);
-        ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
+        ServiceDefinition service = SystemdUnit.readDefinition(definitions, unit);
         if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
             throw new UnitException(
                     UnitException.Kind.LOAD_FAILED, "systemd cannot start " + unit + " (" + service.loadState() + ")");
@@ -216,7 +215,7 @@ public final class EtcdDiscovery {
      * disabled without a daemon-reload. This is detected by checking an unrelated unit, systemd-journald.service.
      */
     private boolean isReloadNeededGlobally() throws UnitException {
-        return SystemdUnit.readDefinition(systemctl, new UnitName("systemd-journald.service"))
+        return SystemdUnit.readDefinition(definitions, new UnitName("systemd-journald.service"))
                 .reloadNeeded();
     }
 

@@ -1,11 +1,9 @@
 package io.etcdagent.daemon.host.certificates;
 
+import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.protocol.tls.TlsFilesException;
-import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -34,7 +32,7 @@ public final class FileReloader<T> {
 
     private final ReentrantLock checkLock = new ReentrantLock();
     // Guarded by checkLock.
-    private List<String> loadedVersions = List.of();
+    private List<Fingerprint> loadedVersions = List.of();
     private volatile Deadline nextCheck;
     private volatile State<T> state = new State<>(0, Optional.empty(), Optional.empty());
 
@@ -108,7 +106,7 @@ public final class FileReloader<T> {
     }
 
     private void load() {
-        List<String> versions = currentVersions();
+        List<Fingerprint> versions = currentVersions();
         // After an error, retry even if the files look unchanged: their permissions may have been fixed.
         if (versions.equals(loadedVersions) && state.error().isEmpty()) {
             return;
@@ -126,17 +124,7 @@ public final class FileReloader<T> {
         }
     }
 
-    private List<String> currentVersions() {
-        return files.stream().map(FileReloader::fileVersion).toList();
-    }
-
-    /** Returns a fingerprint that changes when the file is modified or replaced, without reading it. */
-    private static String fileVersion(Path file) {
-        try {
-            BasicFileAttributes attributes = Files.readAttributes(file, BasicFileAttributes.class);
-            return attributes.fileKey() + " " + attributes.size() + " " + attributes.lastModifiedTime();
-        } catch (IOException e) {
-            return "unavailable";
-        }
+    private List<Fingerprint> currentVersions() {
+        return files.stream().map(Fingerprint::of).toList();
     }
 }

@@ -327,7 +327,7 @@ public final class SystemdUnit implements EtcdUnit {
     /** {@inheritDoc} Includes every file named on the command line, such as a config file. */
     @Override
     public List<Path> settingsFiles() throws UnitException {
-        ServiceDefinition service = readDefinition(systemctl, unit);
+        ServiceDefinition service = readDefinition(systemctl::definition, unit);
         return Stream.of(
                         service.unitFiles().stream(),
                         service.environmentFiles().stream().map(ServiceDefinition.EnvironmentFileEntry::path),
@@ -345,9 +345,10 @@ public final class SystemdUnit implements EtcdUnit {
      *
      * @throws UnitException if systemd cannot be queried
      */
-    public static ServiceDefinition readDefinition(Systemctl systemctl, UnitName unit) throws UnitException {
+    public static ServiceDefinition readDefinition(ServiceDefinition.Reader reader, UnitName unit)
+            throws UnitException {
         try {
-            return ServiceDefinition.read(systemctl, unit);
+            return reader.read(unit);
         } catch (SystemdException e) {
             throw new UnitException("cannot read the definition of " + unit + ": " + e.getMessage(), e);
         }

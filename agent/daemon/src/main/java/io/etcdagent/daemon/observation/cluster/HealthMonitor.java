@@ -166,8 +166,9 @@ public final class HealthMonitor implements AutoCloseable {
     private volatile HealthObservation latestFull;
     private final AtomicBoolean fullCheckRequested = new AtomicBoolean();
 
+    private volatile @Nullable UnitStatus lastUnitStatus;
+
     // Confined to the monitor thread.
-    private @Nullable UnitStatus lastUnitStatus;
     private @Nullable HealthSummary lastLogged;
     private Deadline busyUntil;
 
@@ -212,6 +213,11 @@ public final class HealthMonitor implements AutoCloseable {
     /** Returns the result of the last full check. Routine checks may have queried only the members' statuses. */
     public HealthObservation latestFull() {
         return latestFull;
+    }
+
+    /** Returns the unit's last known state if its process is still running. Must not be used for decisions. */
+    public Optional<UnitState> runningUnit() {
+        return Optional.ofNullable(lastUnitStatus).filter(UnitStatus::isCurrent).flatMap(UnitStatus::state);
     }
 
     /** Returns whether any check has succeeded. Until then, {@link #latest} returns an empty observation. */

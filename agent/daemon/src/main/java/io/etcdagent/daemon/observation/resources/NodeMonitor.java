@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -21,6 +22,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -70,6 +72,7 @@ public final class NodeMonitor implements AutoCloseable {
     private final long startNanos;
     // Confined to the loop thread.
     private final List<ThreadStats> threads = new ArrayList<>();
+    private final Map<Fingerprint, CertificateFile> certificates = new HashMap<>();
     private long processSeenNanos;
     private long measuredIndex;
     private long memoryLimit;
@@ -320,9 +323,21 @@ public final class NodeMonitor implements AutoCloseable {
                 sources.autoCompaction(),
                 history,
                 sources.directories().stream().map(DiskSpace::of).toList(),
-                sources.certificates().stream().map(CertificateFile::read).toList(),
+                readCertificates(sources.certificates()),
                 ProcessStats.read(etcdPid.getAsLong()),
                 time.nanos());
+    }
+
+    /** Parses only the files that have changed or were unusable. */
+    private List<CertificateFile> readCertificates(List<Path> files) {
+        List<Fingerprint> current = files.stream().map(Fingerprint::of).toList();
+        certificates
+                .entrySet()
+                .removeIf(entry -> !current.contains(entry.getKey())
+                        || entry.getValue().first().isEmpty());
+        return current.stream()
+                .map(key -> certificates.computeIfAbsent(key, changed -> CertificateFile.read(changed.file())))
+                .toList();
     }
 
     private void recordDatabaseSize(EtcdMetrics sample) {

@@ -149,7 +149,9 @@ final class HostPreflightIT {
                     directory.resolve("systemctl"),
                     "cd '" + directory + "'; case $* in *etcd.service*) cat show ;; *) cat show-other ;; esac");
             EtcdDiscovery discovery = new EtcdDiscovery(
-                    new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"), Map.of());
+                    new Systemctl(systemctl.toString(), Duration.ofSeconds(30))::definition,
+                    Path.of("/proc"),
+                    Map.of());
             preflight = new HostPreflight(
                     () -> discovery.readNextStart(
                             new Deployment(Optional.of(new UnitName("etcd.service")), hostCommand)),

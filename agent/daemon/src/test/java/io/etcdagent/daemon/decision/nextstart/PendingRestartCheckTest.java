@@ -129,7 +129,7 @@ final class PendingRestartCheckTest {
                 %s
                 """.formatted(pid, execStart, environmentFile, unitFile, unitProperties));
         EtcdDiscovery discovery =
-                new EtcdDiscovery(new Systemctl(systemctl.toString(), TIMEOUT), Path.of("/proc"), Map.of());
+                new EtcdDiscovery(new Systemctl(systemctl.toString(), TIMEOUT)::definition, Path.of("/proc"), Map.of());
         UnitState state = new UnitState(
                 ActiveState.ACTIVE,
                 "running",

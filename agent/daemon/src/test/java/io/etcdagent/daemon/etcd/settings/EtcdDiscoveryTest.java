@@ -33,7 +33,7 @@ class EtcdDiscoveryTest {
 
     private EtcdDiscovery discovery(Path proc) {
         Systemctl systemctl = new Systemctl(directory.resolve("systemctl").toString(), Duration.ofSeconds(30));
-        return new EtcdDiscovery(systemctl, proc, Map.of());
+        return new EtcdDiscovery(systemctl::definition, proc, Map.of());
     }
 
     private DiscoveryResult discover() {

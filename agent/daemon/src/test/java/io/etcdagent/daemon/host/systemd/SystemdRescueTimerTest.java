@@ -84,7 +84,7 @@ class SystemdRescueTimerTest {
         assertEquals(
                 List.of(
                         "stop -- etcd-agent-rescue.timer",
-                        "show --property=Job -- etcd-agent-rescue.timer",
+                        "show --property=Job,MainPID -- etcd-agent-rescue.timer",
                         "show --property=ActiveState -- etcd-agent-rescue.service"),
                 systemd.calls());
     }

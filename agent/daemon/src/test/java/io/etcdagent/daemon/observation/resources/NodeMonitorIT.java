@@ -186,6 +186,21 @@ class NodeMonitorIT {
     }
 
     @Test
+    void measure_certificateRenewed_readsItAgain() throws Exception {
+        TestCertificates ca = TestCertificates.create(directory);
+        Path file = ca.issue("old", List.of("DNS:leaf")).certificate();
+        NodeMonitor monitor = monitor(sources(List.of(), List.of(), List.of(file)), () -> 0);
+        monitor.measure();
+
+        Files.write(
+                file, Files.readAllBytes(ca.issue("new", List.of("DNS:leaf")).certificate()));
+        monitor.measure();
+
+        CertificateFile renewed = monitor.latest().orElseThrow().certificates().get(0);
+        assertEquals("CN=new", renewed.first().orElseThrow().subject());
+    }
+
+    @Test
     void sources_includeListenerCertificates() {
         Path ca = Path.of("/pki/ca.pem");
         Path leaf = Path.of("/pki/client.pem");

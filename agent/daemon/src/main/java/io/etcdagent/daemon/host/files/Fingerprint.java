@@ -1,0 +1,23 @@
+package io.etcdagent.daemon.host.files;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Map;
+
+/**
+ * Changes when a file is written or replaced, when its permissions change, and when an entry is added to or removed from
+ * a directory. Taking one does not read the file.
+ *
+ * @param attributes empty if the file is missing or inaccessible
+ */
+public record Fingerprint(Path file, Map<String, Object> attributes) {
+
+    public static Fingerprint of(Path file) {
+        try {
+            return new Fingerprint(file, Files.readAttributes(file, "unix:dev,ino,size,ctime"));
+        } catch (IOException e) {
+            return new Fingerprint(file, Map.of());
+        }
+    }
+}

@@ -1,0 +1,83 @@
+package io.etcdagent.daemon.host.systemd;
+
+import io.etcdagent.daemon.host.files.Fingerprint;
+import io.etcdagent.systemd.ServiceDefinition;
+import io.etcdagent.systemd.SystemdException;
+import io.etcdagent.systemd.UnitName;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
+
+/**
+ * Remembers the definition of a running service, so that no process is started to learn that it has not changed. The
+ * definition of a service that is down is never remembered, so the check before a start always asks systemd.
+ * Thread-safe.
+ */
+public final class DefinitionCache implements ServiceDefinition.Reader {
+
+    /** Where administrators and packages put units and their drop-ins (systemd.unit(5), "Unit File Load Path"). */
+    private static final List<String> UNIT_DIRECTORIES = List.of(
+            "etc/systemd/system", "run/systemd/system", "usr/local/lib/systemd/system", "usr/lib/systemd/system");
+
+    /** Every daemon-reload replaces the generators' directories in here (systemd.generator(7)). */
+    private static final String RUNTIME_DIRECTORY = "run/systemd";
+
+    private record Entry(ServiceDefinition definition, ProcessHandle process, List<Fingerprint> inputs) {}
+
+    private final ServiceDefinition.Reader systemd;
+    private final Path root;
+    private final Map<UnitName, Entry> entries = new ConcurrentHashMap<>();
+
+    /**
+     * Creates an empty cache.
+     *
+     * @param root the root directory, except in tests
+     */
+    public DefinitionCache(ServiceDefinition.Reader systemd, Path root) {
+        this.systemd = systemd;
+        this.root = root;
+    }
+
+    @Override
+    public ServiceDefinition read(UnitName unit) throws SystemdException {
+        Entry entry = entries.get(unit);
+        // Taken before the query, so that a concurrent change is noticed next time. That the unit's files are not known
+        // yet costs one more query.
+        List<Fingerprint> inputs =
+                fingerprint(unit, entry == null ? List.of() : entry.definition().unitFiles());
+        if (entry != null && entry.inputs().equals(inputs) && entry.process().isAlive()) {
+            return entry.definition();
+        }
+        entries.remove(unit);
+        ServiceDefinition definition = systemd.read(unit);
+        Optional.of(definition)
+                .filter(this::isReusable)
+                .flatMap(running -> ProcessHandle.of(running.mainPid()))
+                .ifPresent(process -> entries.put(unit, new Entry(definition, process, inputs)));
+        return definition;
+    }
+
+    /** A generated unit, such as a Quadlet, has a source that is not among its files. */
+    private boolean isReusable(ServiceDefinition definition) {
+        String generated = root.resolve(RUNTIME_DIRECTORY) + "/generator";
+        return definition.mainPid() > 0
+                && !definition.reloadNeeded()
+                && definition.unitFiles().stream().noneMatch(file -> file.startsWith(generated));
+    }
+
+    private List<Fingerprint> fingerprint(UnitName unit, List<String> unitFiles) {
+        Stream<Path> directories = UNIT_DIRECTORIES.stream()
+                .map(root::resolve)
+                .flatMap(path -> Stream.of(path, path.resolve(unit.value() + ".d"), path.resolve("service.d")));
+        // The parents cover the drop-in directories of a template or an alias.
+        Stream<Path> files =
+                unitFiles.stream().map(Path::of).flatMap(file -> Stream.of(file, file.resolveSibling(".")));
+        return Stream.of(Stream.of(root.resolve(RUNTIME_DIRECTORY)), directories, files)
+                .flatMap(paths -> paths)
+                .map(Fingerprint::of)
+                .toList();
+    }
+}
