@@ -163,6 +163,7 @@ compile_java() {
     class_path=$(find "$jars" -name '*.jar' ! -name '*-linux-x86_64.jar' | sort | paste -sd:)
     "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here"/{Program,Libcrypto,CryptoSelfTest}.java
     "$jdk/bin/javac" -d "$work/patch" --patch-module "org.graalvm.nativeimage.builder=$here" --module-path "$modules:$compiler" "$here/ProgressReporterCHelper.java"
+    "$jdk/bin/java" -cp "$work/builder/svm-$builder_version.jar" "$here/PatchBuilder.java" "$work/patch"
 }
 
 run_builder() {
@@ -184,7 +185,8 @@ run_builder() {
 # picocli finds them by reflection, and a native binary silently omits those that are not registered.
 check_binary() {
     ln -s etcd-agent "$work/out/etcd-agentctl"
-    diff <("$work/out/etcd-agentctl" completion) <("$jdk/bin/java" -cp "$class_path" io.etcdagent.ctl.Main completion)
+    "$work/out/etcd-agentctl" completion >"$work/completion"
+    diff "$work/completion" <("$jdk/bin/java" -cp "$class_path" io.etcdagent.ctl.Main completion)
 }
 
 # Checks that the binary's SHA-256 and AES-GCM give the same results as the JVM's: with this machine's libcrypto, with
