@@ -29,6 +29,19 @@ scenario_incident_certificate_of_another_host() {
         assert copy_certificate host2 host2 && assert copy_certificate host3 host3 && ends_incident
 }
 
+# A restart would keep such a member down.
+scenario_incident_unusable_key() {
+    local damage
+    # shellcheck disable=SC2016 # expanded on the test host
+    for damage in 'cat >"$1"' ': >"$1"' 'chmod 0 "$1"'; do
+        assert on_host host2 sh -c "cp -p \"\$1\" /root/key && $damage" sh /etc/ssl/etcd/ssl/member-host2-key.pem \
+            <"$ca_directory/member-host1-key.pem" || return 1
+        names_cause host1 'etcd on host2 cannot load its certificate or key' && assert output_lacks 'systemctl restart' &&
+            assert exits_with 1 ctl host2 diagnose && assert output_lacks 'systemctl restart' &&
+            assert on_host host2 cp -p /root/key /etc/ssl/etcd/ssl/member-host2-key.pem && ends_incident || return 1
+    done
+}
+
 # etcd-io/etcd#5870, #13527
 scenario_incident_slow_then_hung_disk() {
     assert make_leader host1 && delay_syncs host1 700ms && names_cause host2 'disk of host1 is slow' &&

@@ -63,6 +63,8 @@ public final class FindingSteps {
             case FROZEN -> List.of(there("To resume it", "systemctl kill -s CONT " + unit));
             case DISK_HUNG ->
                 List.of(there("etcd resumes when its disk does. To see the kernel's errors", "dmesg -T | tail -50"));
+            case CERTIFICATE_UNUSABLE ->
+                List.of(fixFiles("Install a certificate and its key that etcd's user can read"));
             case CERTIFICATE_EXPIRED -> List.of(fixFiles("Check the clocks, then renew the certificate"));
             case CERTIFICATE_NAMES ->
                 List.of(fixFiles("Install a certificate that was issued for the member's address"));

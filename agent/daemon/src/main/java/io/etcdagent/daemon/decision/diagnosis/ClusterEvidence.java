@@ -29,9 +29,11 @@ final class ClusterEvidence {
                 .reduce((first, second) -> first + " " + second));
     }
 
-    static ConditionResult staleCa(Evidence evidence) {
+    /** Met if the handshake fails for a reason that the agent's own settings cannot explain. */
+    static ConditionResult serverTlsFault(Evidence evidence) {
         return ConditionResult.metIfPresent(connectionFailure(evidence)
-                .filter(finding -> finding.symptom() == Symptom.CA_NOT_RELOADED)
+                .filter(finding -> finding.symptom() == Symptom.CA_NOT_RELOADED
+                        || finding.symptom() == Symptom.CERTIFICATE_UNUSABLE)
                 .map(finding -> finding.describeWithSource(evidence.cluster())));
     }
 

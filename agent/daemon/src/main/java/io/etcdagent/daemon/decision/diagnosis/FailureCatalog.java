@@ -534,7 +534,7 @@ final class FailureCatalog {
                             NOT_RECOMMENDED),
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
-                    .unless(ClusterEvidence::staleCa)
+                    .unless(ClusterEvidence::serverTlsFault)
                     .describe(Quorum.UNKNOWN.describe())
                     .nextStep(
                             "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CERT and ETCD_AGENT_KEY, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",

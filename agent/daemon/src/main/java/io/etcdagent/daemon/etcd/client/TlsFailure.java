@@ -23,7 +23,12 @@ public enum TlsFailure {
     SERVER_UNTRUSTED,
     /** The server certificate is invalid for another reason, such as a host name mismatch. */
     SERVER_INVALID,
-    /** The server sent an alert, rejecting the client certificate or the TLS version. */
+    /**
+     * The server cannot load its certificate or key. etcd reads both for each handshake, and Go's TLS library answers a
+     * failure with the alert {@code internal_error}.
+     */
+    SERVER_UNUSABLE,
+    /** The server sent another alert, rejecting the client certificate or the TLS version. */
     CLIENT_REJECTED,
     /**
      * The server rejects a certificate that chains to the CA file on disk. etcd loads its CA file only at startup, so
@@ -56,6 +61,9 @@ public enum TlsFailure {
             return Optional.of(SERVER_INVALID);
         }
         // The JDK has no exception type for a received alert.
+        if (hasMessage(causes, "Received fatal alert: internal_error")) {
+            return Optional.of(SERVER_UNUSABLE);
+        }
         return hasMessage(causes, "Received fatal alert") ? Optional.of(CLIENT_REJECTED) : Optional.empty();
     }
 

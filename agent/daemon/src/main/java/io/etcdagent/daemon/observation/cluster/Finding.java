@@ -114,7 +114,7 @@ public record Finding(
         long others = peers.stream().filter(peer -> !peer.equals(member)).count();
         boolean affectsAll = others > 1 && others == view.observations().size() - 1;
         return switch (symptom) {
-            case CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, CA_NOT_RELOADED, NOT_TLS -> peers;
+            case CERTIFICATE_UNUSABLE, CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, CA_NOT_RELOADED, NOT_TLS -> peers;
             case CERTIFICATE_REJECTED, ETCD_CANNOT_CONNECT -> List.of(member);
             case ELECTIONS -> List.of();
             default -> peers.isEmpty() || affectsAll ? List.of(member) : peers;

@@ -15,6 +15,10 @@ public enum Symptom implements WireEnum {
     DISK_HUNG(Category.FAULT, DiagnosisId.DISK_HUNG, "The disk of {member} hangs"),
 
     // The value is the port. A restart is the remedy for CA_NOT_RELOADED only if no certificate is at fault.
+    CERTIFICATE_UNUSABLE(
+            Category.CONNECTION,
+            DiagnosisId.TLS_REJECTED,
+            "etcd on {peers} cannot load its certificate or key for port {value}"),
     CERTIFICATE_EXPIRED(
             Category.CONNECTION,
             DiagnosisId.CERTIFICATE_EXPIRED,
@@ -107,6 +111,7 @@ public enum Symptom implements WireEnum {
 
     public static Symptom of(TlsFailure failure) {
         return switch (failure) {
+            case SERVER_UNUSABLE -> CERTIFICATE_UNUSABLE;
             case SERVER_EXPIRED -> CERTIFICATE_EXPIRED;
             case SERVER_UNTRUSTED -> CERTIFICATE_AUTHORITY;
             case SERVER_INVALID -> CERTIFICATE_NAMES;

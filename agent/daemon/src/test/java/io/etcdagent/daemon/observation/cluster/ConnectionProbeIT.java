@@ -68,6 +68,10 @@ class ConnectionProbeIT {
             install(oldCa.issue("other-host", List.of("IP:192.0.2.1")), peer);
             await(observer, probe, view -> hasFailures(view, Symptom.CERTIFICATE_NAMES, 1));
 
+            Path otherKey = oldCa.issue("other-key", names(peer)).key();
+            install(new IssuedCertificate(oldCa.issue("renewed", names(peer)).certificate(), otherKey), peer);
+            await(observer, probe, view -> hasFailures(view, Symptom.CERTIFICATE_UNUSABLE, 1));
+
             install(oldCa.issueExpired("expired", names(peer)), peer);
             ClusterView expired = await(observer, probe, view -> hasFailures(view, Symptom.CERTIFICATE_EXPIRED, 1));
             assertEquals(
