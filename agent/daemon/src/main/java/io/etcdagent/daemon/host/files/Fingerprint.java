@@ -3,6 +3,7 @@ package io.etcdagent.daemon.host.files;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.util.Map;
 
 /**
@@ -19,5 +20,10 @@ public record Fingerprint(Path file, Map<String, Object> attributes) {
         } catch (IOException e) {
             return new Fingerprint(file, Map.of());
         }
+    }
+
+    /** Returns the time of the last change, or the epoch if the file is missing or inaccessible. */
+    public FileTime changeTime() {
+        return (FileTime) attributes.getOrDefault("ctime", FileTime.fromMillis(0));
     }
 }

@@ -5,6 +5,7 @@ import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -54,7 +55,7 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
         entries.remove(unit);
         ServiceDefinition definition = systemd.read(unit);
         Optional.of(definition)
-                .filter(this::isReusable)
+                .filter(loaded -> isReusable(loaded) && isReloadedAfterLastChange(inputs))
                 .flatMap(running -> ProcessHandle.of(running.mainPid()))
                 .ifPresent(process -> entries.put(unit, new Entry(definition, process, inputs)));
         return definition;
@@ -68,6 +69,13 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
                 && definition.unitFiles().stream().noneMatch(file -> file.startsWith(generated));
     }
 
+    /** systemd notices a new drop-in directory only some time later, so its answer can change while no file does. */
+    private static boolean isReloadedAfterLastChange(List<Fingerprint> inputs) {
+        FileTime reload = inputs.get(0).changeTime();
+        return inputs.stream().allMatch(input -> input.changeTime().compareTo(reload) <= 0);
+    }
+
+    /** The runtime directory is the first element. */
     private List<Fingerprint> fingerprint(UnitName unit, List<String> unitFiles) {
         Stream<Path> directories = UNIT_DIRECTORIES.stream()
                 .map(root::resolve)

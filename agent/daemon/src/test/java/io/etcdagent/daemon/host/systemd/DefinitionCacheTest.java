@@ -84,6 +84,14 @@ class DefinitionCacheTest {
     }
 
     @Test
+    void read_dropInNotLoadedYet_keepsAskingSystemd() throws Exception {
+        Files.createDirectories(root.resolve("etc/systemd/system/etcd.service.d"));
+        fill();
+
+        assertEquals(1, queriesOfNextRead());
+    }
+
+    @Test
     void read_processExited_asksSystemd() throws Exception {
         fill();
 
