@@ -62,6 +62,22 @@ scenario_restart_if_required() {
     assert exits_with 0 ctl "$other" rolling-restart -y --if-required && assert test "$(main_pid "$follower" etcd)" = "$pid"
 }
 
+# A restart would apply nothing, and would still be required afterward.
+scenario_restart_if_required_needs_reload() {
+    local follower pid
+    follower=$(first_follower)
+    expected_down=("$follower")
+    assert add_drop_in "$follower" etcd.service '[Service]' Environment=MARKER=1 &&
+        assert exits_with 0 ctl "$follower" restart --if-required --settle 0 && assert await 30 restart_pending_is "$follower" 0 || return 1
+    pid=$(main_pid "$follower" etcd)
+    assert on_host "$follower" sed -i s/=1/=2/ /run/systemd/system/etcd.service.d/scenario.conf &&
+        assert exits_with 0 ctl "$follower" health && assert output_contains 'systemctl daemon-reload' &&
+        assert exits_with 1 ctl "$follower" rolling-restart -y --if-required --members "$follower" &&
+        assert test "$(main_pid "$follower" etcd)" = "$pid" && assert run_printed "$follower" 'systemctl daemon-reload' &&
+        assert exits_with 0 ctl "$follower" rollout abort && assert remove_drop_ins "$follower" etcd.service &&
+        assert exits_with 0 ctl "$follower" restart --if-required --settle 0 && assert test "$(main_pid "$follower" etcd)" != "$pid"
+}
+
 restart_pending_is() { ctl "$1" health >/dev/null && api "$1" /metrics | grep -qx "etcd_agent_restart_pending $2"; }
 
 # The user "nobody" cannot open the agent's socket, but has a client certificate for etcd.

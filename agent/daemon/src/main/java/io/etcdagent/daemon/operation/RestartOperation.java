@@ -67,7 +67,7 @@ public final class RestartOperation extends Operation {
 
     private Optional<OperationResult> skipUnlessPending() {
         PendingRestart pending = localEtcd.checkPendingRestart();
-        if (pending.isPending()) {
+        if (pending.isPending() && !pending.reloadNeeded()) {
             run.reportProgress(pending.describe());
             return Optional.empty();
         }

@@ -2,22 +2,32 @@ package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The changes that etcd will pick up only when it restarts.
  *
  * @param reasons one clause for each change
  * @param error the problem that may have prevented changes from being detected, with its remedy
+ * @param reloadNeeded whether systemd has not loaded the unit's current files, which a restart would not apply. The
+ *     error then says so
  */
-public record PendingRestart(List<String> reasons, Optional<Notice> error) {
+public record PendingRestart(List<String> reasons, Optional<Notice> error, boolean reloadNeeded) {
 
     /** The ID of the health check. */
     public static final String CHECK_ID = "restart-pending";
 
     public static final PendingRestart NONE = new PendingRestart(List.of(), Optional.empty());
+
+    public static final NextStep RELOAD = new NextStep("To load the unit's files", "systemctl daemon-reload");
+
+    public PendingRestart(List<String> reasons, Optional<Notice> error) {
+        this(reasons, error, false);
+    }
 
     static PendingRestart unknown(Notice error) {
         return new PendingRestart(List.of(), Optional.of(error));
@@ -47,8 +57,15 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error) {
                 "count",
                 "etcd applies changes to its binary, settings and CA files only when it starts, which may be after a"
                         + " crash or a reboot.",
-                isPending()
-                        ? "Restart the members that have changed: etcd-agentctl rolling-restart --if-required"
-                        : null);
+                remedy());
+    }
+
+    private @Nullable String remedy() {
+        if (reloadNeeded) {
+            return RELOAD.purpose() + ": " + RELOAD.command();
+        }
+        return isPending()
+                ? "Restart the members that have changed: etcd-agentctl rolling-restart --if-required"
+                : null;
     }
 }

@@ -105,7 +105,7 @@ public final class PendingRestartCheck {
         List<Notice> errors = new ArrayList<>();
         if (nextStart.reloadNeeded()) {
             errors.add(Notice.of("The files of " + nextStart.unit() + " have changed since systemd loaded them.")
-                    .withNext("To load them", "systemctl daemon-reload"));
+                    .withNext(PendingRestart.RELOAD));
         }
         nextStart.errors().forEach(problem -> errors.add(Notice.of(problem.message() + ".")));
         try {
@@ -138,7 +138,7 @@ public final class PendingRestartCheck {
                 && file.write(baseline, "After a restart, the agent may report a touched file as changed.")) {
             savedBaseline = baseline;
         }
-        return new PendingRestart(reasons, errors.stream().findFirst());
+        return new PendingRestart(reasons, errors.stream().findFirst(), nextStart.reloadNeeded());
     }
 
     /** Returns the reason if the input has changed. Adds the input to the digests if it is new. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.rollout;
 
+import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -21,7 +22,8 @@ final class RolloutNextSteps {
     static final NextStep LIST_OPERATIONS = new NextStep("To list the operations", "etcd-agentctl operations");
     static final NextStep HOOK_OUTPUT = new NextStep("To see the hook's output", "journalctl -u 'etcd-agent-hook@*'");
 
-    private static final List<NextStep> ALLOWED = List.of(ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT);
+    private static final List<NextStep> ALLOWED =
+            List.of(ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT, PendingRestart.RELOAD);
 
     private RolloutNextSteps() {}
 

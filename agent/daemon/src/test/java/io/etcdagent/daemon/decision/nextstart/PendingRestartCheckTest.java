@@ -288,9 +288,11 @@ final class PendingRestartCheckTest {
         unitProperties = "NeedDaemonReload=yes";
         start();
         assertPending("definition");
+        assertTrue(String.valueOf(check().toView().remedy()).endsWith("systemctl daemon-reload"));
 
         unitProperties = "";
         assertPending("definition");
+        assertTrue(String.valueOf(check().toView().remedy()).endsWith("--if-required"));
     }
 
     @Test
