@@ -47,12 +47,14 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
     }
 
     CheckView toView() {
-        CheckState state = isPending() ? CheckState.WARNING : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
+        CheckState state = isPending() || reloadNeeded
+                ? CheckState.WARNING
+                : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
         return new CheckView(
                 CHECK_ID,
                 state,
                 describe(),
-                state == CheckState.UNKNOWN ? null : (double) reasons.size(),
+                !isPending() && error.isPresent() ? null : (double) reasons.size(),
                 null,
                 "count",
                 "etcd applies changes to its binary, settings and CA files only when it starts, which may be after a"

@@ -271,13 +271,14 @@ final class PendingRestartCheckTest {
     }
 
     @Test
-    void check_dropInAdded_isUnknownUntilReloadAndThenPending() throws Exception {
+    void check_dropInAdded_warnsUntilReloadAndThenPending() throws Exception {
         start();
         assertUpToDate();
 
         Path dropIn = write("limits.conf", "LimitNOFILE=65536");
         unitProperties = "NeedDaemonReload=yes";
-        assertUnknown();
+        assertEquals(List.of(), check().reasons());
+        assertEquals(CheckState.WARNING, check().toView().state());
 
         unitProperties = "DropInPaths=" + dropIn;
         assertPending("definition");
