@@ -19,6 +19,19 @@ scenario_guard_serializes_restarts() {
     assert for_each_host restart_etcd_twice
 }
 
+# An agent that has started without its TLS files can query no member, which does not mean that they are down.
+scenario_guard_cancels_restart_without_tls_files() {
+    local old_pids file ssl=/etc/ssl/etcd/ssl
+    old_pids=$(etcd_pids)
+    assert for_each_host enable_guard || return 1
+    for file in ca.pem member-host1.pem; do
+        assert on_host host1 sh -c "mv $ssl/$file $ssl/moved && systemctl restart etcd-agent" && assert await 60 agent_responds host1 &&
+            assert exits_with 1 ctl host1 diagnose && assert output_contains "$ssl/$file" && assert output_lacks 'no quorum' &&
+            assert output_lacks 'systemctl stop' && assert exits_with 1 restart_etcd host1 && assert test "$(etcd_pids)" = "$old_pids" &&
+            assert on_host host1 mv "$ssl/moved" "$ssl/$file" && assert await_idle_cluster || return 1
+    done
+}
+
 scenario_guard_cancels_restart_with_broken_setting() {
     local old_pids
     old_pids=$(etcd_pids)

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.etcd.client;
 
+import io.grpc.StatusRuntimeException;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -85,5 +86,11 @@ public final class EtcdException extends Exception {
     /** Returns the type of TLS handshake failure, or empty if the cause is not a TLS failure. */
     public Optional<TlsFailure> tlsFailure() {
         return TlsFailure.of(this);
+    }
+
+    /** Returns whether no connection was attempted, because the agent cannot use its TLS files or the endpoint. */
+    public boolean isClientFault() {
+        return getCause() instanceof StatusRuntimeException failure
+                && failure.getCause() instanceof IllegalArgumentException;
     }
 }

@@ -204,6 +204,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         // Other native socket errors and TLS alerts differ only in their messages.
         String lowerCaseMessage = message.toLowerCase(Locale.ROOT);
         int alert = lowerCaseMessage.indexOf(TLS_ALERT);
+        if (TlsFailure.of(cause).equals(Optional.of(TlsFailure.SERVER_UNUSABLE))) {
+            return Optional.of("server cannot load its certificate or key");
+        }
         if (alert >= 0) {
             return Optional.of("server rejected the client certificate or TLS version: alert "
                     + lowerCaseMessage.substring(alert + TLS_ALERT.length()));

@@ -608,6 +608,9 @@ public final class ClusterProbe {
                 failures.add(e.getMessage());
                 tlsFailure = tlsFailure.or(e::tlsFailure);
                 rejected |= tlsFailure.isPresent() || e.kind() == EtcdException.Kind.PERMISSION_DENIED;
+                // A member that the agent is unable to ask must not be taken for one that is down.
+                rejected |= e.isClientFault()
+                        && connections.probePort(endpoint, deadline.remainingAtMost(PORT_TIMEOUT)) == PortState.OPEN;
             }
         }
         return target.noResponse(Optional.of(String.join("; ", failures)), tlsFailure, rejected, misdirected);

@@ -132,7 +132,7 @@ public record ClusterView(
      *     learners and unstarted members
      * @param statusFailure the error from the status call. Empty if it succeeded or the member has no endpoint
      * @param tlsFailure present if the status call failed in the TLS handshake
-     * @param rejectsAgent whether the status call failed in the TLS handshake or for lack of valid credentials
+     * @param rejectsAgent whether the status call failed in the TLS handshake, or for lack of valid credentials or usable TLS files
      */
     public record MemberObservation(
             Member member,
