@@ -7,10 +7,9 @@ import io.etcdagent.systemd.UnitName;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Remembers the definition of a running service, so that no process is started to learn that it has not changed. The
@@ -30,7 +29,9 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
 
     private final ServiceDefinition.Reader systemd;
     private final Path root;
-    private final Map<UnitName, Entry> entries = new ConcurrentHashMap<>();
+
+    /** Only the latest answer is kept, so that the definitions of two units are never compared across time. */
+    private volatile @Nullable Entry latest;
 
     /**
      * Creates an empty cache.
@@ -44,20 +45,23 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
 
     @Override
     public ServiceDefinition read(UnitName unit) throws SystemdException {
-        Entry entry = entries.get(unit);
+        Entry entry = latest;
         // Taken before the query, so that a concurrent change is noticed next time. That the unit's files are not known
         // yet costs one more query.
         List<Fingerprint> inputs =
                 fingerprint(unit, entry == null ? List.of() : entry.definition().unitFiles());
-        if (entry != null && entry.inputs().equals(inputs) && entry.process().isAlive()) {
+        if (entry != null
+                && entry.definition().unit().equals(unit)
+                && entry.inputs().equals(inputs)
+                && entry.process().isAlive()) {
             return entry.definition();
         }
-        entries.remove(unit);
+        latest = null;
         ServiceDefinition definition = systemd.read(unit);
         Optional.of(definition)
                 .filter(loaded -> isReusable(loaded) && isReloadedAfterLastChange(inputs))
                 .flatMap(running -> ProcessHandle.of(running.mainPid()))
-                .ifPresent(process -> entries.put(unit, new Entry(definition, process, inputs)));
+                .ifPresent(process -> latest = new Entry(definition, process, inputs));
         return definition;
     }
 
