@@ -109,6 +109,9 @@ builder_options() {
         -Djdk.internal.lambda.disableEagerInitialization=true \
         -Djava.lang.invoke.MethodHandle.DONT_INLINE_THRESHOLD=-1 -Djava.lang.invoke.MethodHandle.PROFILE_GWT=false \
         --add-modules=ALL-DEFAULT --enable-native-access="$names" --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow
+    # The binary inherits this list. Since JDK 25.0.5, the default starts with X25519MLKEM768, whose provider the builder
+    # does not register, so every handshake with an etcd that was built with Go 1.24 or later would fail.
+    echo -Djdk.tls.namedGroups=x25519,secp256r1,secp384r1,secp521r1,x448,ffdhe2048,ffdhe3072,ffdhe4096
     for module in java.base jdk.internal.vm.ci java.management jdk.management jdk.jfr java.logging java.instrument jdk.zipfs java.rmi \
         java.naming java.xml java.compiler jdk.attach jdk.internal.jvmstat jdk.management.agent java.management.rmi java.desktop jdk.unsupported; do
         "$jdk/bin/java" --describe-module "$module" | awk -v module="$module" -v names="$names" '
