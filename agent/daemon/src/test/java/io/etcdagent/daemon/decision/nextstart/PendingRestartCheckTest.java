@@ -278,6 +278,7 @@ final class PendingRestartCheckTest {
         Path dropIn = write("limits.conf", "LimitNOFILE=65536");
         unitProperties = "NeedDaemonReload=yes";
         assertEquals(List.of(), check().reasons());
+        assertTrue(check().error().isPresent());
         assertEquals(CheckState.WARNING, check().toView().state());
 
         unitProperties = "DropInPaths=" + dropIn;
