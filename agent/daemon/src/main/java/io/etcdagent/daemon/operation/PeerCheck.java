@@ -95,7 +95,7 @@ public final class PeerCheck {
                     "skipping the check of inbound connections, because etcd generates its peer certificate");
             return Optional.empty();
         }
-        try (Network.PeerPort listener = network.listen(listenUrls, identity)) {
+        try (Network.PeerPort listener = network.listen(listenUrls, identity, peers)) {
             List<MemberId> peerIds = peers.stream().map(Member::id).toList();
             Set<MemberId> senders = run.poller(Duration.ZERO)
                     .poll(time.after(INBOUND_TIMEOUT), listener::poll, ids -> ids.containsAll(peerIds));

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.EtcdHttp;
 import io.etcdagent.daemon.etcd.client.EtcdHttp.ProbeException;
 import io.etcdagent.daemon.etcd.client.EtcdHttp.Stage;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.PeerListener;
@@ -85,7 +86,8 @@ final class SimulatedSockets extends Network {
     }
 
     @Override
-    public PeerPort listen(List<URI> listenUrls, Optional<PeerListener.Identity> identity) throws IOException {
+    public PeerPort listen(List<URI> listenUrls, Optional<PeerListener.Identity> identity, List<Member> peers)
+            throws IOException {
         URI url = listenUrls.get(0);
         checkBind(url, true);
         Set<MemberId> senders = new TreeSet<>();

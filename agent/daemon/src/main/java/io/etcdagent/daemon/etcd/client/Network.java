@@ -71,8 +71,10 @@ public class Network {
      * Binds the addresses of the given listen URLs.
      *
      * @param identity required if a URL uses TLS
+     * @param peers the members that are expected to connect
      */
-    public PeerPort listen(List<URI> listenUrls, Optional<PeerListener.Identity> identity) throws IOException {
-        return PeerListener.open(listenUrls, identity);
+    public PeerPort listen(List<URI> listenUrls, Optional<PeerListener.Identity> identity, List<Member> peers)
+            throws IOException {
+        return PeerListener.open(listenUrls, identity, peers);
     }
 }

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.etcd.client;
 import io.etcdagent.daemon.host.certificates.AgentPem;
 import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
@@ -11,6 +12,7 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.net.URI;
+import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -37,6 +39,10 @@ import org.slf4j.LoggerFactory;
  * header (streamReader.dial in server/etcdserver/api/rafthttp/stream.go). A learner can catch up even if its peer port
  * is unreachable, because it receives entries over outbound connections.
  *
+ * <p>A member whose peer has changed its address may not dial it again for minutes: in etcd 3.6 and 3.7, the stream
+ * from the old address has no read timeout (client/pkg/transport/timeout_transport.go). But it probes the new address
+ * every four seconds (rafthttp/probing_status.go). A probe has no member ID, so it is attributed by its source address.
+ *
  * <p>Not thread-safe.
  */
 public final class PeerListener implements Network.PeerPort {
@@ -44,6 +50,7 @@ public final class PeerListener implements Network.PeerPort {
     private static final Logger log = LoggerFactory.getLogger(PeerListener.class);
 
     private static final Pattern SENDER_HEADER = Pattern.compile("(?im)^X-Server-From: *([0-9a-f]{1,16})\r\n");
+    private static final String PROBE_REQUEST = "GET /raft/probing ";
     private static final int ACCEPT_TIMEOUT_MILLIS = 100;
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(2);
     private static final int MAX_REQUEST_BYTES = 4096;
@@ -53,13 +60,16 @@ public final class PeerListener implements Network.PeerPort {
 
     private final Map<ServerSocket, URI> sockets = new LinkedHashMap<>();
     private final Set<MemberId> senders = new HashSet<>();
+    private final List<Member> peers;
     private @Nullable SSLContext tls;
     private @Nullable String lastError;
 
-    private PeerListener() {}
+    private PeerListener(List<Member> peers) {
+        this.peers = peers;
+    }
 
-    static PeerListener open(List<URI> listenUrls, Optional<Identity> identity) throws IOException {
-        PeerListener listener = new PeerListener();
+    static PeerListener open(List<URI> listenUrls, Optional<Identity> identity, List<Member> peers) throws IOException {
+        PeerListener listener = new PeerListener(peers);
         try {
             if (identity.isPresent()) {
                 listener.tls = createContext(identity.get());
@@ -123,25 +133,46 @@ public final class PeerListener implements Network.PeerPort {
     private void handle(Socket socket, URI url) {
         EtcdHttp.closeAfter(REQUEST_TIMEOUT, socket);
         try {
-            InputStream request =
-                    url.getScheme().equals("https") ? wrapWithTls(socket).getInputStream() : socket.getInputStream();
+            InputStream request = url.getScheme().equals("https") ? openTlsStream(socket) : socket.getInputStream();
             // The request has no body, and Go sends all headers in a single write.
             byte[] buffer = new byte[MAX_REQUEST_BYTES];
             int length = Math.max(0, request.read(buffer));
-            Matcher sender = SENDER_HEADER.matcher(new String(buffer, 0, length, StandardCharsets.ISO_8859_1));
+            String headers = new String(buffer, 0, length, StandardCharsets.ISO_8859_1);
+            Matcher sender = SENDER_HEADER.matcher(headers);
             if (sender.find()) {
                 senders.add(MemberId.parse(sender.group(1)));
+            } else if (headers.startsWith(PROBE_REQUEST)) {
+                peers.stream()
+                        .filter(peer -> !senders.contains(peer.id()))
+                        .filter(peer -> peer.peerUrls().stream()
+                                .anyMatch(peerUrl -> resolvesTo(peerUrl, socket.getInetAddress())))
+                        .forEach(peer -> senders.add(peer.id()));
             }
         } catch (IOException e) {
             lastError = "A connection from " + socket.getInetAddress().getHostAddress() + " failed: " + e.getMessage();
         }
     }
 
-    private Socket wrapWithTls(Socket socket) throws IOException {
+    private static boolean resolvesTo(URI url, InetAddress address) {
+        try {
+            return List.of(InetAddress.getAllByName(UrlHost.of(url))).contains(address);
+        } catch (UnknownHostException e) {
+            return false;
+        }
+    }
+
+    private InputStream openTlsStream(Socket socket) throws IOException {
+        // Agents test whether the port is open without sending anything, which is not a failed handshake.
+        byte[] firstByte = socket.getInputStream().readNBytes(1);
+        if (firstByte.length == 0) {
+            return InputStream.nullInputStream();
+        }
         if (tls == null) {
             throw new IOException("no peer certificate is configured");
         }
-        return tls.getSocketFactory().createSocket(socket, InputStream.nullInputStream(), true);
+        return tls.getSocketFactory()
+                .createSocket(socket, new ByteArrayInputStream(firstByte), true)
+                .getInputStream();
     }
 
     @Override
