@@ -195,7 +195,7 @@ public final class MemberLifecycle {
         // Start etcd first, so that a slow write cannot prolong the downtime.
         start.startIfNotRunning();
         if (start.unsafeStart().isPresent()) {
-            return run.holdDown(start.unsafeStart().get(), priorFailures);
+            return holdDown(run, start.unsafeStart().get(), priorFailures);
         }
         // A stop operation has not armed the timer yet. From this point on, etcd must be started even if the agent
         // crashes.
@@ -204,7 +204,7 @@ public final class MemberLifecycle {
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates = start.awaitHealthyOrCrashLoop(time.after(verifyTimeout));
         if (start.unsafeStart().isPresent()) {
-            return run.holdDown(start.unsafeStart().get(), priorFailures);
+            return holdDown(run, start.unsafeStart().get(), priorFailures);
         }
         String label = run.node().label();
         String action = run.request().kind() == OperationKind.START ? "started" : "restarted";
@@ -237,6 +237,13 @@ public final class MemberLifecycle {
             result = OperationResult.of(OperationState.FAILED, notice.withDetails(priorFailures));
         }
         return finish(run, result);
+    }
+
+    private OperationResult holdDown(OperationRun run, UnsafeStartException cause, List<String> priorFailures) {
+        OperationResult result = run.holdDown(cause, priorFailures);
+        // The result's next steps are planned from the latest health check, which may be older than the stop.
+        observer.observe();
+        return result;
     }
 
     /** Ends an operation that no longer needs the rescue timer or the disruption record. */
