@@ -142,11 +142,14 @@ public final class PeerListener implements Network.PeerPort {
             if (sender.find()) {
                 senders.add(MemberId.parse(sender.group(1)));
             } else if (headers.startsWith(PROBE_REQUEST)) {
-                peers.stream()
-                        .filter(peer -> !senders.contains(peer.id()))
+                List<Member> candidates = peers.stream()
                         .filter(peer -> peer.peerUrls().stream()
                                 .anyMatch(peerUrl -> resolvesTo(peerUrl, socket.getInetAddress())))
-                        .forEach(peer -> senders.add(peer.id()));
+                        .toList();
+                // Peers that share an address may still differ in the certificates that they accept.
+                if (candidates.size() == 1) {
+                    senders.add(candidates.get(0).id());
+                }
             }
         } catch (IOException e) {
             lastError = "A connection from " + socket.getInetAddress().getHostAddress() + " failed: " + e.getMessage();

@@ -48,6 +48,15 @@ final class PeerListenerTest {
     }
 
     @Test
+    void poll_probeFromAddressOfTwoPeers_countsNeither() throws IOException {
+        try (PeerListener listener = listen("http", addresses.address(2))) {
+            sendFrom(addresses.address(2), PROBE);
+
+            assertEquals(Set.of(), listener.poll());
+        }
+    }
+
+    @Test
     void poll_unknownAddressOrOtherProgram_countsNoPeer() throws IOException {
         try (PeerListener listener = listen("http")) {
             sendFrom(addresses.address(3), PROBE);
@@ -81,12 +90,16 @@ final class PeerListenerTest {
     }
 
     private PeerListener listen(String scheme) throws IOException {
+        return listen(scheme, "localhost");
+    }
+
+    private PeerListener listen(String scheme, String secondHost) throws IOException {
         return PeerListener.open(
                 List.of(peerUrl(scheme, addresses.address(1))),
                 Optional.empty(),
                 List.of(
                         new Member(FIRST, "first", List.of(peerUrl(scheme, addresses.address(2))), List.of(), false),
-                        new Member(SECOND, "second", List.of(peerUrl(scheme, "localhost")), List.of(), false)));
+                        new Member(SECOND, "second", List.of(peerUrl(scheme, secondHost)), List.of(), false)));
     }
 
     private static URI peerUrl(String scheme, String host) {
