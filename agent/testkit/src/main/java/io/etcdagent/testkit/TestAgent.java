@@ -7,6 +7,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.EventStream;
@@ -200,8 +201,9 @@ public final class TestAgent {
         Await.until(
                 name + " has no pending work",
                 READY_TIMEOUT,
-                () -> Optional.ofNullable(client().health().coordinationWarning()),
-                Optional::isEmpty);
+                () -> client().health(),
+                health ->
+                        health.coordinationWarning() == null && health.cluster().verdict() != Verdict.UNAVAILABLE);
     }
 
     /** Waits until the agent's description of its pending work contains the given text. */

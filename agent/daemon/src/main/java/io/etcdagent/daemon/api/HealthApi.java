@@ -169,7 +169,7 @@ public final class HealthApi implements AgentApi.Health {
                 operations.current().orElse(null),
                 disruption,
                 rollout,
-                describePendingWork().or(rollouts::lastError).orElse(null),
+                coordinationWarning(report).orElse(null),
                 // The otherCluster check is added only here, because the verdicts already account for it.
                 Stream.concat(checks.stream(), otherCluster.stream()).toList(),
                 nextSteps(report, problems, rollout));
@@ -188,10 +188,11 @@ public final class HealthApi implements AgentApi.Health {
                 .toList();
     }
 
-    /** The node's verdict already says why its member is unknown. */
-    private Optional<String> describePendingWork() {
+    /** The verdicts already say why the member is unknown, and that nothing can be read without a quorum. */
+    private Optional<String> coordinationWarning(HealthReport report) {
         PendingWork pending = operations.pendingWork();
-        return pending instanceof PendingWork.MemberUnknown ? Optional.empty() : pending.message();
+        Optional<String> warning = pending instanceof PendingWork.MemberUnknown ? Optional.empty() : pending.message();
+        return report.cluster().verdict() == Verdict.UNAVAILABLE ? warning : warning.or(rollouts::lastError);
     }
 
     /** The agent's own problems and the rollout get a step only if etcd needs none. */
