@@ -12,6 +12,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -28,13 +29,13 @@ import io.etcdagent.testkit.Exposition;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -49,15 +50,17 @@ final class HealthReportingIT {
     @Test
     void healthyCluster_isReportedInHealthDiagnosisAndMetrics(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
+        List<String> expectedChecks = new ArrayList<>();
+        Arrays.stream(Check.values()).map(Check::id).forEach(expectedChecks::add);
+        expectedChecks.addAll(List.of(PreflightReport.CHECK_ID, PendingRestart.CHECK_ID));
+        // Without a schedule, this check only says that there is no backup. Another test class may have taken one.
+        BackupsView backups = agent.client().backups();
+        if (backups.latest() == null && backups.backups().isEmpty()) {
+            expectedChecks.add("backup-age");
+        }
+        expectedChecks.add(Guard.CHECK_ID);
         assertEquals(
-                Stream.concat(
-                                Arrays.stream(Check.values()).map(Check::id),
-                                Stream.of(
-                                        PreflightReport.CHECK_ID,
-                                        PendingRestart.CHECK_ID,
-                                        "backup-age",
-                                        Guard.CHECK_ID))
-                        .toList(),
+                expectedChecks,
                 agent.client().freshHealth().checks().stream()
                         .map(CheckView::id)
                         .toList());
