@@ -124,7 +124,7 @@ final class RebuildIT {
     @Tag("long")
     void rebuild_recoveryLostQuorum_usesRecoverySnapshot() throws Exception {
         FaultInjectingAgent.restartAsProcess(first);
-        first.destroyEtcd();
+        destroyFirstEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
         String recoveryId = submitWithRetry(first, givingUpAll(OperationRequest.of(OperationKind.RECOVER)));
@@ -242,7 +242,7 @@ final class RebuildIT {
         Path databaseFile = first.dataDirectory().resolve("member/snap/db");
         Path backup = first.stateDirectory().resolve("backups").resolve(backUp());
         write(first, 5);
-        first.destroyEtcd();
+        destroyFirstEtcd();
         write(second, 5);
         awaitHighWaterMark(second);
         second.breakEtcd();
@@ -364,6 +364,16 @@ final class RebuildIT {
                 .findFirst()
                 .orElseThrow()
                 .group(1));
+    }
+
+    /** Waits for a new leader, because etcd loses the writes that it forwards to a dead one. */
+    private void destroyFirstEtcd() {
+        first.destroyEtcd();
+        Etcdctl survivor = new Etcdctl(second.endpoint());
+        Await.until(
+                "the other members serve linearizable reads",
+                TIMEOUT,
+                () -> survivor.keys("/kept").contains("/kept"));
     }
 
     private static void loseDisk(TestAgent agent) throws IOException {
