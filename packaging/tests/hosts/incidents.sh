@@ -42,9 +42,9 @@ scenario_incident_unusable_key() {
     done
 }
 
-# etcd-io/etcd#5870, #13527
+# etcd-io/etcd#5870, #13527. Two consecutive syncs must fit into the election timeout, or etcd replaces the leader itself.
 scenario_incident_slow_then_hung_disk() {
-    assert make_leader host1 && delay_syncs host1 700ms && names_cause host2 'disk of host1 is slow' &&
+    assert make_leader host1 && delay_syncs host1 300ms && names_cause host2 'disk of host1 is slow' &&
         run_printed_step host2 move-leader && assert [ "$(leader_host)" != host1 ] &&
         assert exits_with 0 ctl host1 restart --dry-run && stop_fault && ends_incident || return 1
     delay_syncs host1 200s && names_cause host2 'disk of host1 hangs' && assert exits_with 1 ctl host1 diagnose &&
