@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
@@ -10,6 +11,7 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Phase;
 import java.util.List;
+import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -52,15 +54,28 @@ public final class StartOperation extends Operation {
 
     private GateView checkPreflight(HealthObservation observation) {
         GateView gate = PreflightGate.checkStart(lifecycle.starter().runPreflight());
-        if (gate.passed() && observation.cluster().quorum() == Quorum.SERVING) {
-            // The data may have been exchanged while etcd was down, and only its whole log shows that it has diverged.
-            UniqueWrites writes = localEtcd.assess(observation).uniqueWrites();
-            gate = writes.level() == UniqueWrites.Level.CERTAIN
-                    ? GateView.fail(GateId.PREFLIGHT, writes.evidence())
-                    : gate;
+        if (gate.passed()) {
+            gate = findUnsafeData(observation)
+                    .map(evidence -> GateView.fail(GateId.PREFLIGHT, evidence))
+                    .orElse(gate);
         }
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;
+    }
+
+    /** The data may have been exchanged while etcd was down, and only its whole log shows how it differs. */
+    private Optional<String> findUnsafeData(HealthObservation observation) {
+        Assessment assessment = localEtcd.assess(observation);
+        if (observation.cluster().quorum() == Quorum.SERVING) {
+            UniqueWrites writes = assessment.uniqueWrites();
+            return writes.level() == UniqueWrites.Level.CERTAIN ? Optional.of(writes.evidence()) : Optional.empty();
+        }
+        // Raft keeps a committed write only because its holders refuse to vote for a member that lacks it.
+        return assessment.data() == Assessment.Data.ROLLED_BACK
+                        && !assessment.otherMembers().isEmpty()
+                ? Optional.of("This member's data was rolled back. Without a quorum, it could help to elect"
+                        + " a leader that lacks acknowledged writes.")
+                : Optional.empty();
     }
 
     private boolean isUnitActive() {

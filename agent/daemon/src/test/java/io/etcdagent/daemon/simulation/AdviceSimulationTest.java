@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
@@ -428,6 +429,44 @@ class AdviceSimulationTest {
                     "etcd-agentctl accept-rollback",
                     cluster.advice(cluster.host3).get(0));
             cluster.run(cluster.host3, "start", Outcome.REFUSED);
+        });
+    }
+
+    @Test
+    void rolledBackMemberWouldCompleteQuorum_isNotStarted() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.rollBackDuringMaintenance();
+            host.unit().stopManually();
+            cluster.host2.powerOff();
+            cluster.fixture.settle();
+            int starts = cluster.fixture.node(host).startCount();
+
+            cluster.run(host, "start", Outcome.REFUSED);
+
+            assertEquals(starts, cluster.fixture.node(host).startCount());
+            cluster.host2.powerOn();
+        });
+    }
+
+    @Test
+    void onlyVoterIsRolledBack_isStarted() {
+        assertRepaired(1, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(host, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agent record the position");
+            host.restoreDataImage(image);
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+            cluster.fixture.settle();
+            host.unit().stopManually();
+            cluster.fixture.settle();
+            assertEquals(
+                    Assessment.Data.ROLLED_BACK, host.assess().orElseThrow().data());
+            int starts = cluster.fixture.node(host).startCount();
+
+            cluster.shell.run(host, "etcd-agentctl start");
+
+            assertTrue(cluster.fixture.node(host).startCount() > starts);
         });
     }
 
