@@ -23,6 +23,19 @@ scenario_advice_rollback_with_absent_voter() {
         assert has_keys host3 /advice/later/ 3 && assert has_keys host3 /advice/discarded/ 0
 }
 
+# host1 and host3 acknowledge writes that host2 lacks. With its older disk, host3 would elect host2.
+scenario_advice_rolled_back_member_does_not_complete_quorum() {
+    assert make_leader host1 &&
+        assert on_host host3 sh -ec 'systemctl stop etcd; cp -a /var/lib/etcd /var/lib/old-disk; systemctl start etcd' &&
+        assert await 60 member_is_healthy host3 && assert kill_etcd host2 && assert write_keys host1 /advice/acknowledged 5 &&
+        assert await_high_water_mark "$(status_field host1 raftIndex)" host3 && assert kill_etcd host3 && assert kill_etcd host1 &&
+        assert replace_directory host3 /var/lib/etcd /var/lib/old-disk && assert on_host host2 systemctl start --no-block etcd || return 1
+    assert exits_with 3 ctl host3 start && assert output_contains 'was rolled back' &&
+        assert exits_with 78 on_host host3 etcd-agent --check-start && assert exits_with 0 on_host host1 etcd-agent --check-start &&
+        assert exits_with 0 ctl host1 start && assert await 60 prints_step 'ctl recover' host3 diagnose &&
+        run_printed_step host3 'ctl recover' && assert restore_cluster_state && assert has_keys host3 /advice/acknowledged/ 5
+}
+
 scenario_advice_pasting_cannot_split_cluster() {
     local name pid
     name=$(first_follower)

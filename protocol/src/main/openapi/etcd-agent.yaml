@@ -1063,7 +1063,7 @@ components:
         rollout:
           $ref: "#/components/schemas/RolloutView"
           description: The running or paused rollout, as last read from etcd.
-        coordinationWarning: { type: string, description: "Pending work from a previous operation on this node, or an error reading the rollout." }
+        coordinationWarning: { type: string, description: "Pending work from a previous operation on this node, or an error reading the rollout while the cluster is available." }
         checks:
           type: array
           description: |

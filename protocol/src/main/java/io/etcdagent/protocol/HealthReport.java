@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param disruption the disruption record as last read from etcd, if any
  * @param rollout the running or paused rollout as last read from etcd, if any
  * @param coordinationWarning pending work from a previous operation on this node, or an error reading the rollout
+ *     while the cluster is available
  * @param checks the detailed checks, excluding disabled ones
  * @param next the steps that resolve the reported problems, most useful first
  */

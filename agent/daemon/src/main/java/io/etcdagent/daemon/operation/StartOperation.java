@@ -3,8 +3,11 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.nextstart.RollbackCheck;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.GateId;
@@ -66,15 +69,17 @@ public final class StartOperation extends Operation {
     /** The data may have been exchanged while etcd was down, and only its whole log shows how it differs. */
     private Optional<String> findUnsafeData(HealthObservation observation) {
         Assessment assessment = localEtcd.assess(observation);
-        if (observation.cluster().quorum() == Quorum.SERVING) {
+        ClusterView cluster = observation.cluster();
+        if (cluster.quorum() == Quorum.SERVING) {
             UniqueWrites writes = assessment.uniqueWrites();
             return writes.level() == UniqueWrites.Level.CERTAIN ? Optional.of(writes.evidence()) : Optional.empty();
         }
-        // Raft keeps a committed write only because its holders refuse to vote for a member that lacks it.
-        return assessment.data() == Assessment.Data.ROLLED_BACK
-                        && !assessment.otherMembers().isEmpty()
-                ? Optional.of("This member's data was rolled back. Without a quorum, it could help to elect"
-                        + " a leader that lacks acknowledged writes.")
+        // The preflight has judged a reported rollback, but not one whose only sign is a panic in etcd's log.
+        boolean reported = cluster.localId()
+                .filter(cluster.rolledBackMembers()::containsKey)
+                .isPresent();
+        return assessment.data() == Assessment.Data.ROLLED_BACK && !reported
+                ? RollbackCheck.findRisk(cluster).map(PreflightFinding::message)
                 : Optional.empty();
     }
 

@@ -179,6 +179,16 @@ class AdviceSimulationTest {
             fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agents report the loss");
         }
 
+        /** Kills the agent once its restart has stopped etcd, and powers off host2, which ends the quorum. */
+        private void interruptRestart(SimulatedHost host, Duration agentDown) {
+            host.unit().setStartsDenied(true);
+            fixture.submit(host, OperationRequest.of(OperationKind.RESTART));
+            assertTrue(fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
+            host2.powerOff();
+            host.crash(agentDown);
+            host.unit().setStartsDenied(false);
+        }
+
         /** Stops host1 for maintenance, starts it manually with older data, and returns it. */
         private SimulatedHost rollBackDuringMaintenance() {
             SimulatedHost.DiskImage image = host1.saveDiskImage();
@@ -445,6 +455,72 @@ class AdviceSimulationTest {
 
             assertEquals(starts, cluster.fixture.node(host).startCount());
             cluster.host2.powerOn();
+        });
+    }
+
+    /** Crash recovery starts etcd after a short absence of the agent, and the rescue timer during a long one. */
+    @ParameterizedTest
+    @ValueSource(ints = {1, 900})
+    void diskIsRolledBackDuringInterruptedRestart_memberDoesNotCompleteQuorum(int agentDownSeconds) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agent record the position");
+            int starts = cluster.fixture.node(host).startCount();
+            cluster.interruptRestart(host, Duration.ofSeconds(agentDownSeconds));
+            host.restoreDataVolume(image);
+
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(20), "outlast the rescue timer");
+            cluster.run(host, "start", Outcome.REFUSED);
+
+            assertEquals(starts, cluster.fixture.node(host).startCount());
+            cluster.host2.powerOn();
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 900})
+    void quorumIsLostDuringInterruptedRestart_intactMemberRestoresIt(int agentDownSeconds) {
+        assertRepaired(3, cluster -> {
+            cluster.write(cluster.host2, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agent record the position");
+            cluster.interruptRestart(cluster.host1, Duration.ofSeconds(agentDownSeconds));
+
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(10), "outlast the rescue timer");
+
+            assertTrue(cluster.fixture.node(cluster.host1).hasQuorum());
+            cluster.host2.powerOn();
+            cluster.fixture.await("the agent is back", cluster.host1::isAgentResponsive);
+        });
+    }
+
+    /** The stop itself ends the quorum, so a refused start would prolong an outage that the agent has caused. */
+    @ParameterizedTest
+    @ValueSource(ints = {2, 3})
+    void rolledBackMemberHasCaughtUp_isStartedWithoutQuorum(int size) {
+        assertRepaired(size, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agent record the position");
+            // A new leader does not remember how far the member was, so it lets the member catch up.
+            List<SimulatedHost> others = cluster.fixture.hosts.subList(1, size);
+            others.forEach(SimulatedHost::powerOff);
+            host.restoreDataImage(image);
+            others.forEach(SimulatedHost::powerOn);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the member catch up");
+            assertTrue(cluster.fixture.node(host).hasQuorum());
+            assertEquals(
+                    Assessment.Data.ROLLED_BACK, host.assess().orElseThrow().data());
+            others.stream().skip(1).forEach(SimulatedHost::powerOff);
+            host.unit().stopManually();
+            cluster.fixture.settle();
+
+            cluster.shell.run(host, "etcd-agentctl start");
+
+            assertTrue(cluster.fixture.node(host).hasQuorum());
+            others.stream().skip(1).forEach(SimulatedHost::powerOn);
         });
     }
 

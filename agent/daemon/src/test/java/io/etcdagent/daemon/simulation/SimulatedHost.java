@@ -448,11 +448,14 @@ final class SimulatedHost {
 
     /** Rolls back only etcd's data. A running host is rebooted. */
     void restoreDataImage(DiskImage image) {
-        rebootAfter(() -> {
-            scheduler.record("the data volume of " + name + " is rolled back");
-            disk.volume(Area.DATA).restore(image.data());
-            data().map(EtcdData::memberId).ifPresent(rolledBackMembers::add);
-        });
+        rebootAfter(() -> restoreDataVolume(image));
+    }
+
+    /** Like {@link #restoreDataImage}, but without a reboot. etcd must be stopped. */
+    void restoreDataVolume(DiskImage image) {
+        scheduler.record("the data volume of " + name + " is rolled back");
+        disk.volume(Area.DATA).restore(image.data());
+        data().map(EtcdData::memberId).ifPresent(rolledBackMembers::add);
     }
 
     void fillDisk(Area area) {

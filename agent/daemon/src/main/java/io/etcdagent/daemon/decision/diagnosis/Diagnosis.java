@@ -156,7 +156,7 @@ final class Diagnosis {
             boolean relevant = switch (finding.kind()) {
                 case NO_DATA, NO_DATABASE -> !dataDiagnosed && !exitQuoted;
                 case WRONG_DATA, CLUSTER_REPLACED -> !dataDiagnosed;
-                case CLUSTER_ROLLED_BACK -> false;
+                case CLUSTER_ROLLED_BACK, MEMBER_ROLLED_BACK -> false;
                 // An ignored setting may explain a failure, but is not worth reporting for a healthy member.
                 case IGNORED_SETTINGS -> !healthy;
                 default -> finding.blocksStart() || (finding.blocksRestart() && !exitQuoted);

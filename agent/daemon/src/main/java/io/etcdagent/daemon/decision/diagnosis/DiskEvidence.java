@@ -331,13 +331,7 @@ record DiskEvidence(
                         .map(owner -> new MemberId(owner.memberId()))
                         .filter(evidence::isLocal)
                         .map(entries::get)
-                        .filter(entry -> endsBefore(summary, toMark.apply(entry))));
-    }
-
-    /** Applies only to a WAL that etcd would accept, because the last index of a corrupt WAL is unreliable. */
-    private static boolean endsBefore(WalSummary summary, Mark mark) {
-        return summary.startable()
-                && new Mark(summary.lastReplayedTerm(), summary.lastReplayedIndex(), "").isMissingEntriesOf(mark);
+                        .filter(entry -> toMark.apply(entry).isBeyond(summary)));
     }
 
     /** Describes the WAL's last index and owner, and compares its commit index with the highest among the peers. */

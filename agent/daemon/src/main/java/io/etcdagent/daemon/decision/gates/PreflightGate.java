@@ -43,6 +43,7 @@ public final class PreflightGate {
                 Kind.NO_DATA,
                 Kind.WRONG_DATA,
                 Kind.CLUSTER_REPLACED,
+                Kind.MEMBER_ROLLED_BACK,
                 Kind.NO_DATABASE,
                 Kind.START_BLOCKED,
                 Kind.PEER_URL_MISMATCH);

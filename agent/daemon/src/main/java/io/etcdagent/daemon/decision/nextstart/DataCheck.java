@@ -41,6 +41,7 @@ final class DataCheck {
 
     private final AtomicFile lastWalDirectory;
     private final Volumes volumes;
+    private final RollbackCheck rollbackCheck;
     private final Predicate<Path> isHidden;
 
     /**
@@ -50,9 +51,10 @@ final class DataCheck {
      *     locate the data while etcd is stopped
      * @param isHidden tests whether the agent's sandbox may be hiding a path
      */
-    DataCheck(AtomicFile lastWalDirectory, Volumes volumes, Predicate<Path> isHidden) {
+    DataCheck(AtomicFile lastWalDirectory, Volumes volumes, RollbackCheck rollbackCheck, Predicate<Path> isHidden) {
         this.lastWalDirectory = lastWalDirectory;
         this.volumes = volumes;
+        this.rollbackCheck = rollbackCheck;
         this.isHidden = isHidden;
     }
 
@@ -89,7 +91,7 @@ final class DataCheck {
             return List.of(startBlocked(data, blockReason.get()));
         }
         if (!nextStart.isComplete()) {
-            return checkWithWrapper(nextStart, runningWal.orElse(configuredWal));
+            return checkWithWrapper(nextStart, runningWal.orElse(configuredWal), cluster);
         }
         if (nextStart.usesHostCommand() && !isLocationPlausible(nextStart.settings(), cluster)) {
             PreflightFinding unusable = new PreflightFinding(
@@ -97,7 +99,7 @@ final class DataCheck {
                     "ETCD_AGENT_ETCD_COMMAND may lack the location of etcd's data: there is no WAL in " + configuredWal
                             + ".",
                     "Append the container's --data-dir and --wal-dir to that setting, and restart etcd-agent. On a new host, create the data directory");
-            return Stream.concat(Stream.of(unusable), checkWithWrapper(nextStart, configuredWal).stream())
+            return Stream.concat(Stream.of(unusable), checkWithWrapper(nextStart, configuredWal, cluster).stream())
                     .toList();
         }
         if (!hasWal(configuredWal)) {
@@ -113,6 +115,7 @@ final class DataCheck {
                     MOVED_DATA_REMEDY));
         }
         List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
+        findings.addAll(rollbackCheck.check(nextStart, configuredWal, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
         if (Files.notExists(databaseFile)) {
             // With a separate WAL directory, this means that the data directory is lost or not mounted.
@@ -181,13 +184,14 @@ final class DataCheck {
         return Optional.of(expectedWal);
     }
 
-    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal) throws IOException {
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal, ClusterView cluster)
+            throws IOException {
         Optional<Path> lastKnownWal = locateWal(expectedWal);
         if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }
         return hasWal(lastKnownWal.get())
-                ? List.of()
+                ? rollbackCheck.check(nextStart, lastKnownWal.get(), cluster)
                 : List.of(noData(nextStart, lastKnownWal.get(), Optional.empty()));
     }
 

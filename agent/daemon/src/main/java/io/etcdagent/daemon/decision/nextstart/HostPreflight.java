@@ -88,6 +88,7 @@ public final class HostPreflight implements Preflight {
         this.dataCheck = new DataCheck(
                 new AtomicFile(stateDirectory.resolve("wal-directory")),
                 Volumes.ofData(stateDirectory),
+                new RollbackCheck(stateDirectory, time),
                 this::isHidden);
     }
 
@@ -104,6 +105,8 @@ public final class HostPreflight implements Preflight {
         try {
             NextStart nextStart = reader.read();
             lastDefinition = nextStart;
+            // Runs first, because the data check may read the whole WAL, which would use up the deadline.
+            List<PreflightFinding> validation = checkWithEtcd(nextStart, cluster, deadline);
             findings.addAll(checkUnit(nextStart));
             findings.addAll(ForceNewClusterCheck.check(nextStart));
             findings.addAll(dataCheck.check(nextStart, cluster));
@@ -113,7 +116,7 @@ public final class HostPreflight implements Preflight {
                 findings.addAll(checkIgnoredSettings(nextStart));
                 findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
             }
-            findings.addAll(checkWithEtcd(nextStart, cluster, deadline));
+            findings.addAll(validation);
         } catch (UnitException e) {
             String remedy = "Run: etcd-agent --check-config";
             findings.add(

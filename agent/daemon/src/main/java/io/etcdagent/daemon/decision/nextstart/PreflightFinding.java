@@ -43,6 +43,7 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         WRONG_DATA(Severity.UNSAFE),
         CLUSTER_REPLACED(Severity.UNSAFE),
         CLUSTER_ROLLED_BACK(Severity.UNSAFE),
+        MEMBER_ROLLED_BACK(Severity.UNSAFE),
         START_BLOCKED(Severity.UNSAFE),
         SETTINGS_REJECTED(Severity.FATAL),
         POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),

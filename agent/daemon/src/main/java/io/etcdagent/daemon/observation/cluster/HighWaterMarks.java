@@ -1,14 +1,21 @@
 package io.etcdagent.daemon.observation.cluster;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.datadir.wal.WalSummary;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -57,6 +64,15 @@ public final class HighWaterMarks {
          */
         public boolean isBehind(Mark other) {
             return Long.compareUnsigned(index, other.index) < 0;
+        }
+
+        /**
+         * Returns whether the WAL ends before this mark. Applies only to a WAL that etcd would accept, because the last
+         * index of a corrupt WAL is unreliable.
+         */
+        public boolean isBeyond(WalSummary wal) {
+            return wal.startable()
+                    && new Mark(wal.lastReplayedTerm(), wal.lastReplayedIndex(), "").isMissingEntriesOf(this);
         }
 
         private String describe() {
@@ -197,6 +213,17 @@ public final class HighWaterMarks {
         public static final PersistedState EMPTY =
                 new PersistedState("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
 
+        /** Returns the position that the member must have reached, including the one in a claim of its rollback. */
+        public Mark markOf(ClusterId cluster, MemberId member) {
+            if (!cluster.hex().equals(clusterId)) {
+                return Mark.NONE;
+            }
+            return rollbacks.stream()
+                    .filter(loss -> loss.memberId().equals(member.hex()))
+                    .map(Loss::expected)
+                    .reduce(member.hex().equals(memberId) ? localMark : Mark.NONE, Mark::merge);
+        }
+
         /** Returns the generation of the acceptance, or 0 if there is none. */
         public long generation() {
             return acceptance == null ? 0 : acceptance.generation();
@@ -205,6 +232,19 @@ public final class HighWaterMarks {
 
     public static StateFile<PersistedState> stateFile(Path stateDirectory) {
         return new StateFile<>(stateDirectory.resolve("high-water.json"), PersistedState.class);
+    }
+
+    /** Returns the saved state, if there is any. Unlike {@link StateFile#read}, leaves an unreadable file in place. */
+    public static PersistedState load(Path stateDirectory) throws IOException {
+        Path path = stateFile(stateDirectory).path();
+        Optional<String> text = new AtomicFile(path).read();
+        try {
+            return text.isEmpty()
+                    ? PersistedState.EMPTY
+                    : VersionedJson.read(text.get(), PersistedState.class, path.toString());
+        } catch (CoordinationException e) {
+            throw new IOException(e.getMessage(), e);
+        }
     }
 
     public static String formatTime(Instant time) {
