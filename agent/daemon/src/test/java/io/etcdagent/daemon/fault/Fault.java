@@ -29,6 +29,7 @@ enum Fault {
             scenario.target().start();
             scenario.target().awaitResponding();
             scenario.points().disarm();
+            scenario.awaitCrashRecovery();
         }
     },
 

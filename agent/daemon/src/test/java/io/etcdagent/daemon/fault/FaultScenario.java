@@ -175,6 +175,14 @@ final class FaultScenario {
         return target.etcd().filter(process -> !process.equals(originalEtcd)).isPresent();
     }
 
+    /**
+     * Waits until the target accepts a request, which it does only after crash recovery. Its health is no proof, and
+     * the last checkpoint of crash recovery would be suspended at a point that the next case has armed.
+     */
+    void awaitCrashRecovery() {
+        submit(target, restart(null).withDryRun(true)).awaitFinished();
+    }
+
     void startMember(TestAgent agent) {
         submit(
                         agent,
