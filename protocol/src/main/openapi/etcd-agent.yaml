@@ -971,7 +971,7 @@ components:
         - unreachable: none of its client URLs responded.
         - unstarted: the member was added but has not joined yet.
         - rolled-back: its disk was restored to an earlier state, so it may have lost acknowledged writes or voted
-          twice. This verdict persists until the member is replaced.
+          twice. Once an agent has seen etcd start behind its mark, this verdict persists until the member is replaced.
       type: string
       x-extensible-enum: [healthy, unhealthy, unreachable, unstarted, rolled-back]
 

@@ -149,7 +149,7 @@ public record HealthReport(
 
         /**
          * The member's disk was restored to an earlier state, so it may have lost acknowledged writes or voted twice.
-         * This verdict persists until the member is replaced.
+         * Once an agent has seen etcd start behind its mark, this verdict persists until the member is replaced.
          */
         ROLLED_BACK
     }

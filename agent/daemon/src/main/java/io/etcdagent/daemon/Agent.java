@@ -393,8 +393,7 @@ public final class Agent implements AutoCloseable {
         return Stream.concat(
                         nodeMonitor.findings().stream()
                                 .filter(finding -> connected || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT),
-                        view.localId().stream()
-                                .flatMap(id -> NodeMonitor.toFindings(preflightMonitor.latestChecks(), id)))
+                        preflightMonitor.findings(view))
                 .toList();
     }
 

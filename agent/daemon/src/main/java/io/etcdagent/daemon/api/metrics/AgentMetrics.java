@@ -160,8 +160,7 @@ public final class AgentMetrics {
         for (Member member : list.members()) {
             String name = member.name();
             String id = member.id().hex();
-            page.put(
-                    "etcd_agent_member_rolled_back", cluster.rolledBackMembers().containsKey(member.id()), name, id);
+            page.put("etcd_agent_member_rolled_back", cluster.isReportedAsRolledBack(member), name, id);
             Optional.ofNullable(statuses.get(member))
                     .ifPresent(status -> writeMemberStatus(page, status, commitIndex, name, id));
         }

@@ -47,7 +47,7 @@ public record Metric(String type, String name, List<String> labels, String help)
             gauge etcd_agent_member_db_size_in_use_bytes{member, member_id}
                 Size of the data in the member's database file. Defragmentation reclaims the rest.
             gauge etcd_agent_member_rolled_back{member, member_id}
-                1 if the member's disk was rolled back, until the member is replaced.
+                1 while health reports that the member's disk was rolled back, normally until the member is replaced.
             gauge etcd_agent_quota_bytes
                 Database size of the local member at which the cluster rejects writes. Absent if unlimited or unknown.
             gauge etcd_agent_alarm{member, member_id, alarm}

@@ -1,11 +1,18 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.resources.NodeMonitor;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.RepairAction;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -127,6 +134,24 @@ public final class PreflightMonitor implements AutoCloseable {
     public List<CheckView> latestChecks() {
         return Stream.concat(Stream.ofNullable(preflightCheck), Stream.ofNullable(pendingRestartCheck))
                 .toList();
+    }
+
+    /**
+     * Returns what the latest checks have found about the local member. Without a quorum, no diagnosis runs in the
+     * background, so only the preflight notices that the data of a stopped member was rolled back.
+     */
+    public Stream<Finding> findings(ClusterView view) {
+        MemberId id = view.localId().orElse(null);
+        if (id == null) {
+            return Stream.empty();
+        }
+        Stream<Finding> critical = NodeMonitor.toFindings(latestChecks(), id);
+        boolean rolledBack = latestReport.has(PreflightFinding.Kind.MEMBER_ROLLED_BACK)
+                && view.quorum() != Quorum.SERVING
+                && view.status(id).isEmpty();
+        Finding down =
+                Finding.of(Symptom.DOWN, id, 0).withDetail(DiagnosisId.ROLLED_BACK.wireName(), RepairAction.NONE);
+        return rolledBack ? Stream.concat(Stream.of(down), critical) : critical;
     }
 
     public PreflightReport latestReport() {

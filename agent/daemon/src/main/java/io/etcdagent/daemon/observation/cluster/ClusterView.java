@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FailureTolerance;
 import java.net.URI;
 import java.nio.file.Path;
@@ -237,7 +238,17 @@ public record ClusterView(
                 .max(Long::compare);
     }
 
-    /** Returns the rolled-back members. See {@link DataLoss#members}. */
+    /**
+     * Returns whether the member is reported as rolled back: by the rollback detector, or by a finding of any agent. A
+     * finding also covers a member that has not been started since, or whose only sign is etcd's panic. It may be
+     * forged, so gates use {@link #rolledBackMembers} instead.
+     */
+    public boolean isReportedAsRolledBack(Member member) {
+        return rolledBackMembers().containsKey(member.id())
+                || findingsAbout(member).stream().anyMatch(finding -> finding.id() == DiagnosisId.ROLLED_BACK);
+    }
+
+    /** Returns the members that etcd has started with a rolled-back log. See {@link DataLoss#members}. */
     public Map<MemberId, String> rolledBackMembers() {
         return dataLoss.members();
     }

@@ -278,7 +278,7 @@ public final class HealthReporter {
 
     static MemberVerdict verdict(MemberObservation observation, ClusterView view) {
         Member member = observation.member();
-        if (view.rolledBackMembers().containsKey(member.id())) {
+        if (view.isReportedAsRolledBack(member)) {
             return MemberVerdict.ROLLED_BACK;
         }
         if (!member.isStarted()) {
