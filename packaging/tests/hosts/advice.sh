@@ -207,7 +207,7 @@ scenario_advice_first_boot_with_defaults() {
     done
     # The step alone does not show that the agent has found the other clusters, for which it scans every five seconds.
     assert await 60 health_mentions host1 'with its defaults' &&
-        assert await 60 prints_step 'update-peer-url --allow-outage' host1 health && assert output_contains 'with its defaults' &&
+        assert await 60 prints_step 'etcdctl member update' host1 health && assert output_contains 'with its defaults' &&
         run_printed_step host1 || return 1
     # The test's clients have written to each of the clusters.
     for name in host2 host3; do

@@ -54,9 +54,22 @@ scenario_change_address() {
     assert host_change_address "$name" "$new_address" && assert install_certificates "$name" &&
         assert on_host "$name" sed -i "s/$old_address/$new_address/g" /etc/default/etcd || return 1
     set_cluster_hosts "${cluster_hosts[@]}"
-    assert await 60 health_mentions "$name" 'etcd-agentctl update-peer-url' && assert exits_with 0 ctl "$name" update-peer-url --yes --settle 0 &&
+    assert await 60 prints_step "member update $old_id" "$name" diagnose && run_printed_step "$name" &&
         assert exits_with 0 member_list && assert output_contains "$old_id, started, $name, https://$new_address:2380, https://$new_address:2379" &&
         assert await_idle_cluster && assert [ "$(main_pid "$name" etcd-agent)" = "$old_pid" ]
+}
+
+scenario_change_peer_scheme() {
+    local name scheme address
+    name=$(leader_host)
+    expected_down=("$name")
+    address=$(host_address "$name")
+    for scheme in http https; do
+        assert on_host "$name" sed -Ei "s|https?://$address:2380|$scheme://$address:2380|" /etc/default/etcd &&
+            assert await 20 prints_step "--peer-urls=$scheme://$address:2380 && etcd-agentctl restart" "$name" diagnose &&
+            run_printed_step "$name" && assert exits_with 0 member_list && assert output_contains "$name, $scheme://$address:2380" &&
+            assert await_idle_cluster || return 1
+    done
 }
 
 scenario_etcd_outlives_unit() {

@@ -322,7 +322,6 @@ paths:
               rebuild: { value: { kind: rebuild, acceptLoss: [etcd-1, etcd-2, etcd-3], backup: etcd-20261123T030000Z-r41.db } }
               leave: { value: { kind: leave, reason: host retired } }
               remove: { value: { kind: remove, member: etcd-3, reason: VM deleted, overrides: [host-lost] } }
-              updatePeerUrl: { value: { kind: update-peer-url } }
               clearAlarm: { value: { kind: clear-alarm, keepRevisions: 1000 } }
       responses:
         "202":
@@ -980,9 +979,9 @@ components:
         The phases of an operation, in execution order. A defragmentation runs defragment instead of rescue-timer through
         start. clear-alarm runs check, record, compact, defragment and cleanup. snapshot, remove, add, bootstrap, move-aside,
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
-        cleanup. leave runs remove and move-aside. update-peer-url runs update before stop.
+        cleanup. leave runs remove and move-aside.
       type: string
-      x-extensible-enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, update, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
+      x-extensible-enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |
@@ -1002,9 +1001,8 @@ components:
         - join: add this host to an existing cluster as a new member.
         - leave: remove the local member from the cluster, stop etcd and move its data aside.
         - remove: remove another member, which must be dead, from the cluster.
-        - update-peer-url: change the local member's peer URLs in the member list to those in its settings, and restart etcd.
       type: string
-      x-extensible-enum: [restart, stop, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove, update-peer-url]
+      x-extensible-enum: [restart, stop, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove]
 
     OperationState:
       description: |
@@ -1283,8 +1281,6 @@ components:
         - intact-data
         - loss-accepted
         - host-lost
-        - peer-url
-        - peer-listener
         - nospace-active
         - all-members-healthy
         - all-agents-running
@@ -1338,7 +1334,7 @@ components:
       type: string
       x-extensible-enum:
         [none, wait, diagnose, fix-manually, choose-cluster, start, stop, recover, join, rebuild, accept-rollback,
-         remove, clear-alarm, update-peer-url]
+         remove, clear-alarm]
 
     FindingView:
       description: A problem with the member, the cluster or the host.

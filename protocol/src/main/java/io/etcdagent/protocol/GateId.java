@@ -11,7 +11,6 @@ import static io.etcdagent.protocol.OperationKind.REMOVE;
 import static io.etcdagent.protocol.OperationKind.RESTART;
 import static io.etcdagent.protocol.OperationKind.START;
 import static io.etcdagent.protocol.OperationKind.STOP;
-import static io.etcdagent.protocol.OperationKind.UPDATE_PEER_URL;
 
 import java.util.Collection;
 import java.util.List;
@@ -39,7 +38,6 @@ public enum GateId implements WireEnum {
             RESTART,
             START,
             DEFRAGMENT,
-            UPDATE_PEER_URL,
             RECOVER,
             JOIN,
             REBUILD,
@@ -47,14 +45,13 @@ public enum GateId implements WireEnum {
             LEAVE,
             GUARD,
             REBOOT_LOCK),
-    NO_LEARNER_JOINING("No other member is joining.", RESTART, STOP, DEFRAGMENT, UPDATE_PEER_URL),
+    NO_LEARNER_JOINING("No other member is joining.", RESTART, STOP, DEFRAGMENT),
     ONE_LEADER,
     CAUGHT_UP(
             "The other voters have applied almost everything that is committed.",
             RESTART,
             STOP,
             DEFRAGMENT,
-            UPDATE_PEER_URL,
             LEAVE),
     NO_OTHER_DISRUPTION,
     LOCK_AVAILABLE,
@@ -63,14 +60,12 @@ public enum GateId implements WireEnum {
             "The member can make new connections to its peers, and they are stable.",
             RESTART,
             STOP,
-            START,
-            UPDATE_PEER_URL),
+            START),
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
     PREFLIGHT(
             "etcd is expected to start and to rejoin. An unsafe start cannot be overridden.",
             RESTART,
-            UPDATE_PEER_URL,
             RECOVER,
             JOIN,
             REBUILD),
@@ -87,7 +82,6 @@ public enum GateId implements WireEnum {
             RESTART,
             START,
             DEFRAGMENT,
-            UPDATE_PEER_URL,
             RECOVER,
             JOIN,
             REBUILD),
@@ -111,10 +105,8 @@ public enum GateId implements WireEnum {
     // Before data is given up
     LOSS_ACCEPTED,
 
-    // Before a member is removed or updated
+    // Before a member is removed
     HOST_LOST("The host of the member to remove is reachable and proves that its etcd is not running.", REMOVE, JOIN),
-    PEER_URL,
-    PEER_LISTENER("etcd will listen on its new peer URL.", UPDATE_PEER_URL),
 
     // Before the NOSPACE alarm is cleared
     NOSPACE_ACTIVE,

@@ -1,5 +1,7 @@
 package io.etcdagent.protocol;
 
+import java.util.List;
+
 /** The operations that an agent can run on its local member. */
 public enum OperationKind implements WireEnum {
     /** Stops etcd, starts it and waits until it has caught up. */
@@ -36,10 +38,13 @@ public enum OperationKind implements WireEnum {
     LEAVE,
 
     /** Removes another member, which must be dead, from the cluster. The local etcd keeps running. */
-    REMOVE,
+    REMOVE;
 
-    /** Changes the local member's peer URLs in the member list to match its configuration, and restarts etcd. */
-    UPDATE_PEER_URL;
+    @Override
+    public List<String> retiredNames() {
+        // What remains of an interrupted update of the peer URL is a restart.
+        return this == RESTART ? List.of("update-peer-url") : List.of();
+    }
 
     /** Returns whether the operation stays in effect until etcd is explicitly started. */
     public boolean needsExplicitStart() {
@@ -63,7 +68,7 @@ public enum OperationKind implements WireEnum {
 
     /** Returns whether the operation changes the local member's entry in the member list. The member may be down. */
     public boolean changesLocalMember() {
-        return createsNewMember() || this == LEAVE || this == UPDATE_PEER_URL;
+        return createsNewMember() || this == LEAVE;
     }
 
     /** Returns whether the operation changes the member list, in which case it is resumed after an interruption. */
@@ -86,7 +91,6 @@ public enum OperationKind implements WireEnum {
             case JOIN -> "Join";
             case LEAVE -> "Leave operation";
             case REMOVE -> "Removal";
-            case UPDATE_PEER_URL -> "Peer URL update";
         };
     }
 
@@ -94,8 +98,7 @@ public enum OperationKind implements WireEnum {
     public String noChangeMessage() {
         return switch (this) {
             case RESTART, STOP, REBOOT_LOCK, GUARD -> "Nothing was stopped.";
-            case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD, JOIN, LEAVE, REMOVE, UPDATE_PEER_URL ->
-                "Nothing was changed.";
+            case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD, JOIN, LEAVE, REMOVE -> "Nothing was changed.";
         };
     }
 }

@@ -1,5 +1,7 @@
 package io.etcdagent.protocol;
 
+import java.util.List;
+
 /** The phases of an operation. Each {@link OperationKind} uses a subset of them. */
 public enum Phase implements WireEnum {
     /** Wait for the restart lock. */
@@ -31,9 +33,6 @@ public enum Phase implements WireEnum {
 
     /** Run the hook while etcd is down. */
     HOOK,
-
-    /** Update the peer URLs in the member list, and then stop etcd (peer URL update only). */
-    UPDATE,
 
     /** Remove a member from the cluster. */
     REMOVE,
@@ -70,7 +69,12 @@ public enum Phase implements WireEnum {
 
     /**
      * The last phase of a stop or a guarded job, in which etcd may stay down until it is started explicitly. It shares
-     * its value with {@link #HOOK}, because agents of version 0.1.0 reject a record with any other.
+     * its value with {@link #HOOK}, because agents of version 0.2.0 write that value and reject a record with a new one.
      */
     public static final Phase STOPPED = HOOK;
+
+    @Override
+    public List<String> retiredNames() {
+        return this == STOP ? List.of("update") : List.of();
+    }
 }

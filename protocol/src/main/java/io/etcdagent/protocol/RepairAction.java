@@ -1,5 +1,7 @@
 package io.etcdagent.protocol;
 
+import java.util.List;
+
 /** What a plan does next. Its {@link NextStep}s say how, and on which host. */
 public enum RepairAction implements WireEnum {
     NONE,
@@ -18,6 +20,10 @@ public enum RepairAction implements WireEnum {
     REBUILD,
     ACCEPT_ROLLBACK,
     REMOVE,
-    CLEAR_ALARM,
-    UPDATE_PEER_URL
+    CLEAR_ALARM;
+
+    @Override
+    public List<String> retiredNames() {
+        return this == FIX_MANUALLY ? List.of("update-peer-url") : List.of();
+    }
 }

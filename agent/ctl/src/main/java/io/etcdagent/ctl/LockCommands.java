@@ -166,7 +166,6 @@ final class LockCommands {
             case JOIN -> "is joining the cluster";
             case LEAVE -> "is leaving the cluster";
             case REMOVE -> "is removing another member";
-            case UPDATE_PEER_URL -> "is being restarted with a new peer URL";
         };
         // A member that is being created has no ID yet, so the record contains its previous ID or a derived one.
         String member = disruption.kind().createsNewMember()

@@ -132,7 +132,6 @@ public final class Main {
         commands.put("join", JoinCommand::new);
         commands.put("leave", MembershipCommands.LeaveCommand::new);
         commands.put("remove", MembershipCommands.RemoveCommand::new);
-        commands.put("update-peer-url", MembershipCommands.UpdatePeerUrlCommand::new);
         commands.put("db", DbCommand::commandLine);
         commands.put("wal", WalCommand::commandLine);
         commands.put("completion", CompletionCommand::new);

@@ -9,10 +9,9 @@ import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The commands that remove or update a member. */
+/** The commands that remove a member. */
 final class MembershipCommands {
 
     private MembershipCommands() {}
@@ -84,40 +83,6 @@ final class MembershipCommands {
         @Override
         String confirmationPrompt(OperationView plan) {
             return "Permanently remove " + member + " from the cluster?";
-        }
-    }
-
-    @Command(
-            name = "update-peer-url",
-            description = {
-                "Apply a changed peer address and restart the member",
-                "First update the address in etcd's settings and peer certificate. This command then copies"
-                        + " initial-advertise-peer-urls to the member list and restarts etcd. The member may be running, stopped or partitioned from its peers.",
-                "The update needs a quorum, so change one host at a time. In a cluster of one or two members, use"
-                        + " --allow-outage."
-            },
-            footer = {
-                "  etcd-agentctl update-peer-url --dry-run",
-                "  etcd-agentctl update-peer-url --reason 'new subnet'"
-            })
-    static final class UpdatePeerUrlCommand extends MembershipCommand {
-
-        @Option(names = "--allow-outage", description = "Accept an outage in a cluster of one or two members")
-        private boolean allowOutage;
-
-        @Mixin
-        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
-
-        @Override
-        OperationRequest request() throws CommandException {
-            return request(OperationKind.UPDATE_PEER_URL)
-                    .withAllowOutage(allowOutage)
-                    .withSettleSeconds(settle.seconds());
-        }
-
-        @Override
-        String confirmationPrompt(OperationView plan) {
-            return "Update the peer URL of " + formatMember(plan.memberName(), plan.memberId()) + " and restart it?";
         }
     }
 }

@@ -10,18 +10,12 @@ final class MembershipGoldenIT {
 
     @Test
     @Tag("long")
-    void updateRemoveAndLeave_matchGoldenFile() throws Exception {
+    void removeAndLeave_matchGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node leader = cluster.node(1);
             Node survivor = cluster.node(2);
             Node failedNode = cluster.node(3);
             cluster.beginTranscript("membership");
-
-            cluster.run(survivor, "update-peer-url -y");
-            survivor.agent().changePeerPort(2381);
-            cluster.comment("The peer port in the settings of etcd-2 was changed.");
-            cluster.run(survivor, "update-peer-url", "y");
-            cluster.awaitIdle();
 
             cluster.run(survivor, "remove -y " + failedNode.agent().name());
             cluster.run(survivor, "remove -y " + survivor.agent().name());
@@ -41,9 +35,6 @@ final class MembershipGoldenIT {
             cluster.run(leader, "diagnose");
             cluster.run(leader, "start");
             cluster.run(survivor, "leave -y");
-            survivor.agent().changePeerPort(2382);
-            cluster.comment("The peer port in the settings of etcd-2 was changed again.");
-            cluster.run(survivor, "update-peer-url -y");
             cluster.verify();
         }
     }

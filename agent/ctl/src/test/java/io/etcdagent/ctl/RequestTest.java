@@ -197,13 +197,12 @@ final class RequestTest extends CtlFixture {
         assertEquals(List.of(true), dryRunFlags(agent));
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"join http://10.0.0.1:2379", "update-peer-url"})
-    void prompt_nothingToDo_isSkipped(String commandLine) throws IOException {
+    @Test
+    void prompt_nothingToDo_isSkipped() throws IOException {
         FakeAgent agent = startAgent(FakeAgent.json(ResponseFixtures.successfulDryRun(null, /* skipped= */ true)));
         input = "y";
 
-        assertEquals(0, ctl(CtlRun.split(commandLine)).exitCode());
+        assertEquals(0, ctl("join", "http://10.0.0.1:2379").exitCode());
 
         assertEquals(List.of(true), dryRunFlags(agent));
     }

@@ -56,7 +56,6 @@ class SimulatedCommandsTest extends CtlFixture {
                 "join http://host1:2379 --replace host3 --yes",
                 "remove 1f --yes --override host-lost --reason lost",
                 "leave --yes",
-                "update-peer-url --yes --allow-outage",
                 "unlock op-1 --force --reason 'host lost'",
                 "accept-rollback --accept-loss host3"
             })
@@ -81,7 +80,7 @@ class SimulatedCommandsTest extends CtlFixture {
 
     @ParameterizedTest
     @ValueSource(
-            strings = {"recover", "leave", "remove 1f", "join http://host1:2379", "alarms clear", "update-peer-url"})
+            strings = {"recover", "leave", "remove 1f", "join http://host1:2379", "alarms clear"})
     void parse_commandWithPrompt_requiresConfirmation(String arguments) {
         String line = "etcd-agentctl " + arguments;
 

@@ -2,7 +2,6 @@ package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -23,22 +22,19 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests leave, remove and update-peer-url with real agents. Each test has its own cluster. */
+/** Tests leave and remove with real agents. Each test has its own cluster. */
 @Tag("long")
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
 final class MembershipChangeIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
     private static final OperationRequest LEAVE = OperationRequest.of(OperationKind.LEAVE);
-    private static final OperationRequest UPDATE =
-            OperationRequest.of(OperationKind.UPDATE_PEER_URL).withSettleSeconds(0.2);
 
     @Test
     void leave_downToLastMemberUnderLoad_losesNoWriteAndBlocksStart() throws Exception {
@@ -138,56 +134,6 @@ final class MembershipChangeIT {
                     OperationRequest.of(OperationKind.RESTART)
                             .withAllowOutage(true)
                             .withDryRun(true));
-        }
-    }
-
-    @Test
-    void updatePeerUrl_stoppedMemberThenInterruptedUpdate_usesNewUrls() throws Exception {
-        try (TestAgents agents = start(3)) {
-            TestAgent target = agents.followers().get(0);
-            TestAgent other = agents.leader();
-            target.runToSuccess(OperationKind.STOP);
-            String firstUrl = target.changePeerPort(2381);
-
-            assertResult(OperationState.SUCCEEDED, target, UPDATE);
-            assertTrue(memberList(other).contains(firstUrl));
-            agents.awaitIdle();
-
-            // If the member list is already up to date, the operation only restarts etcd.
-            long firstPid = target.etcd().orElseThrow().pid();
-            String memberId =
-                    Objects.requireNonNull(target.client().health().node().memberId());
-            new Etcdctl(other.endpoint())
-                    .run("member", "update", memberId, "--peer-urls=" + target.changePeerPort(2383));
-            assertResult(OperationState.SUCCEEDED, target, UPDATE);
-            assertNotEquals(firstPid, target.etcd().orElseThrow().pid());
-
-            FaultInjectingAgent.restartAsProcess(target);
-            long pid = target.etcd().orElseThrow().pid();
-            String secondUrl = target.changePeerPort(2382);
-
-            assertEquals(
-                    OperationState.SUCCEEDED,
-                    crashAt("etcd-stop.before", agents, target, UPDATE).state());
-            assertTrue(memberList(other).contains(secondUrl));
-            assertNotEquals(pid, target.etcd().orElseThrow().pid());
-            agents.awaitIdle();
-        }
-    }
-
-    @Test
-    void updatePeerUrl_singleMemberAndAgentKilledAfterStop_startsEtcd() throws Exception {
-        try (TestAgents agents = start(1)) {
-            TestAgent target = agents.get(0);
-            FaultInjectingAgent.restartAsProcess(target);
-            String url = target.changePeerPort(2381);
-
-            assertEquals(
-                    OperationState.SUCCEEDED,
-                    crashAt("etcd-stop.after", agents, target, UPDATE.withAllowOutage(true))
-                            .state());
-            assertTrue(memberList(target).contains(url));
-            assertNull(target.client().lock().disruption());
         }
     }
 

@@ -129,14 +129,6 @@ public final class TestAgent {
         replaceEtcdBinary(EtcdBinaries.etcd());
     }
 
-    /** Changes the peer port in etcd's settings without restarting etcd, and returns the new peer URL. */
-    public String changePeerPort(int port) throws IOException {
-        String url = "http://" + endpoint.getHost() + ":" + port;
-        Path file = directory.resolve("etcd.env");
-        Files.writeString(file, Files.readString(file).replaceAll("(?m)(?<=_PEER_URLS=).*$", url));
-        return url;
-    }
-
     /** Kills etcd and makes every start fail until {@link #restoreEtcdBinary}. */
     public void breakEtcd() {
         replaceEtcdBinary(Path.of("/bin/false"));

@@ -11,13 +11,12 @@ import io.etcdagent.protocol.WireEnum;
 import java.lang.reflect.RecordComponent;
 import java.lang.reflect.Type;
 import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -33,8 +32,9 @@ public final class Messages {
     private static final Pattern POSITION = Pattern.compile("(?:at )?at position: ([0-9]{1,9})");
 
     // Shared by the whole process, because creating a Jsonb appends to static lists that are not thread-safe.
-    private static final Jsonb LENIENT = createJsonb(false);
-    private static final Jsonb STRICT = createJsonb(true);
+    private static final Jsonb LENIENT = createJsonb(/* strict= */ false, /* retiredNames= */ true);
+    private static final Jsonb STORED = createJsonb(/* strict= */ true, /* retiredNames= */ true);
+    private static final Jsonb STRICT = createJsonb(/* strict= */ true, /* retiredNames= */ false);
 
     private static final Map<Class<?>, List<RecordComponent>> COMPONENTS = new ConcurrentHashMap<>();
 
@@ -43,12 +43,12 @@ public final class Messages {
 
     private Messages() {}
 
-    private static Jsonb createJsonb(boolean strict) {
+    private static Jsonb createJsonb(boolean strict, boolean retiredNames) {
         return Jsonb.builder()
                 .serializeNulls(false)
                 .serializeEmpty(true)
                 .failOnUnknown(strict)
-                .add(Messages::wireEnumAdapter)
+                .add((Type type, Jsonb jsonb) -> wireEnumAdapter(type, retiredNames))
                 .build();
     }
 
@@ -87,6 +87,11 @@ public final class Messages {
      */
     public static <T extends Record> T readStrict(byte[] json, Class<T> type) throws MalformedMessageException {
         return read(STRICT, json, type);
+    }
+
+    /** Like {@link #readStrict}, but accepts {@linkplain WireEnum#retiredNames retired names}, as a response does. */
+    public static <T extends Record> T readStored(byte[] json, Class<T> type) throws MalformedMessageException {
+        return read(STORED, json, type);
     }
 
     private static <T extends Record> T read(Jsonb jsonb, byte[] json, Class<T> type) throws MalformedMessageException {
@@ -189,12 +194,19 @@ public final class Messages {
      * Creates the adapter for a {@link WireEnum}. The generated enum adapters fill static tables and are not
      * thread-safe.
      */
-    private static @Nullable JsonAdapter<?> wireEnumAdapter(Type type, Jsonb jsonb) {
-        return type instanceof Class<?> enumClass && enumClass.isEnum() && WireEnum.class.isAssignableFrom(enumClass)
-                ? new WireEnumAdapter(Stream.of(enumClass.getEnumConstants())
-                        .map(WireEnum.class::cast)
-                        .collect(Collectors.toMap(WireEnum::wireName, Function.identity())))
-                : null;
+    private static @Nullable JsonAdapter<?> wireEnumAdapter(Type type, boolean retiredNames) {
+        if (!(type instanceof Class<?> enumClass && enumClass.isEnum() && WireEnum.class.isAssignableFrom(enumClass))) {
+            return null;
+        }
+        Map<String, WireEnum> constants = new HashMap<>();
+        for (Object element : enumClass.getEnumConstants()) {
+            WireEnum constant = (WireEnum) element;
+            constants.put(constant.wireName(), constant);
+            if (retiredNames) {
+                constant.retiredNames().forEach(name -> constants.put(name, constant));
+            }
+        }
+        return new WireEnumAdapter(Map.copyOf(constants));
     }
 
     private record WireEnumAdapter(Map<String, WireEnum> constants) implements JsonAdapter<WireEnum> {

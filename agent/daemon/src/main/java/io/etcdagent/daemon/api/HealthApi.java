@@ -323,7 +323,6 @@ public final class HealthApi implements AgentApi.Health {
             case JOIN -> "The member is joining the cluster.";
             case LEAVE -> "The member is leaving the cluster.";
             case REMOVE -> "Another member is being removed.";
-            case UPDATE_PEER_URL -> "The member's peer URL is being updated.";
         };
     }
 }

@@ -117,7 +117,7 @@ public final class MemberLifecycle {
     }
 
     /** Returns whether etcd may be running, regardless of the state of its unit. */
-    public boolean mayBeListening() {
+    boolean mayBeListening() {
         return findListener(localEtcd.listenUrls()).isPresent();
     }
 
@@ -188,7 +188,7 @@ public final class MemberLifecycle {
      *
      * @param priorFailure a failure of the stop or the hook, which fails the operation; null if there was none
      */
-    public OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
+    OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
         MemberStart start = newStart(run);
         start.useBriefProgress();

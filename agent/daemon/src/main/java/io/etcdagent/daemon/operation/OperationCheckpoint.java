@@ -196,7 +196,7 @@ public record OperationCheckpoint(
     }
 
     /** Returns whether the unit still has the invocation ID that was recorded before the stop. */
-    public boolean isPreviousInvocation(UnitState unit) {
+    boolean isPreviousInvocation(UnitState unit) {
         return Objects.equals(unit.invocationId().orElse(null), previousInvocationId);
     }
 

@@ -41,7 +41,7 @@ public final class SafeStop {
     private static final Logger log = LoggerFactory.getLogger(SafeStop.class);
 
     /** The maximum time between arming the rescue timer and stopping etcd in a restart. */
-    public static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
+    static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
 
     /** How long the final gate check is valid. The check can expire if the host is suspended. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);

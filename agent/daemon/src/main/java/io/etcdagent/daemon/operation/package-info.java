@@ -17,7 +17,7 @@
  * holds what a restarted agent needs to complete it. {@link OperationEvents} publishes the progress, and
  * {@link OperationHistory} persists it.
  *
- * <p>The subpackages {@code replace} (recover, join, rebuild), {@code membership} (leave, remove, update-peer-url) and
+ * <p>The subpackages {@code replace} (recover, join, rebuild), {@code membership} (leave, remove) and
  * {@code maintenance} (defragment, NOSPACE) are listed in {@code catalog}. The engine does not depend on them.
  * {@code rollout} submits operations on one member after another.
  */

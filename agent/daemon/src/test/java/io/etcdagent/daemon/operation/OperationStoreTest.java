@@ -50,6 +50,17 @@ class OperationStoreTest {
         assertEquals(Optional.of(recovery), store("checkpoint").read());
     }
 
+    @Test
+    void read_peerUrlUpdateOfPreviousRelease_isRestart() throws Exception {
+        OperationCheckpoint restart = checkpoint(OperationKind.RESTART, Phase.STOP, "run-1", null);
+        String json = VersionedJson.write(restart)
+                .replace("\"restart\"", "\"update-peer-url\"")
+                .replace("\"stop\"", "\"update\"");
+        Files.writeString(directory.resolve("checkpoint"), json);
+
+        assertEquals(Optional.of(restart), store("checkpoint").read());
+    }
+
     /** Treating a malformed file as "no operation is running" could leave a member down. */
     @ParameterizedTest
     @ValueSource(strings = {"", "{\"version\":1,\"phase\":\"stop\"}", "\u00ff is not UTF-8"})

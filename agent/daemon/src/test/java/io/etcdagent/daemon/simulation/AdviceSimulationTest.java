@@ -96,6 +96,28 @@ class AdviceSimulationTest {
             return commandsOf(run(host, "diagnose", Outcome.SUCCEEDED));
         }
 
+        /** Runs the first command that diagnose suggests, and returns it without etcdctl's environment. */
+        private String followAdvice(SimulatedHost host) {
+            String line = advice(host).get(0);
+            Shell.Output output = shell.run(host, line);
+            assertEquals(Outcome.SUCCEEDED, output.outcome(), line + ": " + output.summary());
+            fixture.settle();
+            return line.replaceAll("ETCDCTL_\\S+ ", "");
+        }
+
+        private String memberUpdate(SimulatedHost host) {
+            return "etcdctl member update " + host.data().orElseThrow().memberId().hex() + " --peer-urls=http://"
+                    + host.name() + ":2381";
+        }
+
+        private void assertPeerUrlIsApplied(SimulatedHost host) {
+            URI peerUrl = URI.create("http://" + host.name() + ":2381");
+            assertEquals(peerUrl, fixture.node(host).settings().peerUrl());
+            assertTrue(host.data().orElseThrow().membership().findByPeerUrl(peerUrl).isPresent());
+            fixture.scheduler.sleep(Duration.ofMinutes(3), "let the other agents read the member list");
+            assertEquals(List.of(), advice(host));
+        }
+
         /** Starts a join on a new host, and returns that host once the join has reached the phase. */
         private SimulatedHost joinUntil(Phase phase) {
             SimulatedHost spare = inventory.provision().orElseThrow();
@@ -313,13 +335,83 @@ class AdviceSimulationTest {
         });
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3})
+    void peerUrlIsChanged_isUpdatedAndRestarted(int size) {
+        assertRepaired(size, cluster -> {
+            SimulatedHost host = cluster.host1;
+            cluster.changePeerUrl(host);
+            assertEquals(
+                    List.of("etcd-agentctl diagnose"),
+                    commandsOf(cluster.run(host, "restart --allow-outage", Outcome.REFUSED)));
+
+            assertEquals(
+                    cluster.memberUpdate(host) + " && etcd-agentctl restart" + (size < 3 ? " --allow-outage" : ""),
+                    cluster.followAdvice(host));
+            cluster.assertPeerUrlIsApplied(host);
+        });
+    }
+
     @Test
-    void peerUrlWasUpdatedWithoutRestart() {
+    void peerUrlWasUpdatedWithoutRestart_isOnlyRestarted() {
         assertRepaired(3, cluster -> {
-            URI peerUrl = URI.create("http://host1:2381");
-            cluster.host1.changeSettings(settings -> settings.withPeerUrl(peerUrl));
-            String id = cluster.host1.data().orElseThrow().memberId().hex();
-            cluster.shell.run(cluster.host2, "etcdctl member update " + id + " --peer-urls=" + peerUrl);
+            cluster.changePeerUrl(cluster.host1);
+            cluster.shell.run(cluster.host2, cluster.memberUpdate(cluster.host1));
+            cluster.fixture.settle();
+
+            assertEquals("etcd-agentctl restart", cluster.followAdvice(cluster.host1));
+            cluster.assertPeerUrlIsApplied(cluster.host1);
+        });
+    }
+
+    @Test
+    void peerUrlIsInUseButNotListed_isOnlyUpdated() {
+        assertRepaired(3, cluster -> {
+            cluster.changePeerUrl(cluster.host1);
+            cluster.host1.reboot();
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+            cluster.fixture.settle();
+
+            assertEquals(cluster.memberUpdate(cluster.host1), cluster.followAdvice(cluster.host1));
+            cluster.assertPeerUrlIsApplied(cluster.host1);
+        });
+    }
+
+    @Test
+    void peerUrlIsChangedDuringMaintenance_isUpdatedBeforeStart() {
+        assertRepaired(3, cluster -> {
+            cluster.run(cluster.host1, "stop", Outcome.SUCCEEDED);
+            cluster.changePeerUrl(cluster.host1);
+            cluster.fixture.settle();
+
+            assertEquals(cluster.memberUpdate(cluster.host1), cluster.followAdvice(cluster.host1));
+            assertEquals("etcd-agentctl start", cluster.followAdvice(cluster.host1));
+            cluster.assertPeerUrlIsApplied(cluster.host1);
+        });
+    }
+
+    @Test
+    void peerUrlIsChangedWhileOtherMemberIsDown_isNotUpdatedUntilRestartCanFollow() {
+        assertRepaired(3, cluster -> {
+            cluster.host3.unit().stopManually();
+            cluster.changePeerUrl(cluster.host1);
+            cluster.fixture.settle();
+            assertEquals(List.of("etcd-agentctl start"), cluster.advice(cluster.host1));
+
+            cluster.followAdvice(cluster.host3);
+            cluster.followAdvice(cluster.host1);
+            cluster.assertPeerUrlIsApplied(cluster.host1);
+        });
+    }
+
+    @Test
+    void peerUrlsOfAllMembersAreChanged_areAppliedOneAtATime() {
+        assertRepaired(3, cluster -> {
+            cluster.fixture.hosts.forEach(cluster::changePeerUrl);
+            cluster.fixture.settle();
+
+            cluster.fixture.hosts.forEach(cluster::followAdvice);
+            cluster.fixture.hosts.forEach(cluster::assertPeerUrlIsApplied);
         });
     }
 
@@ -922,7 +1014,7 @@ class AdviceSimulationTest {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"REBOOT_LOCK", "RESTART", "STOP", "UPDATE_PEER_URL"})
+    @EnumSource(names = {"REBOOT_LOCK", "RESTART", "STOP"})
     void crashRecoveryKeepsStartingRolledBackMember(OperationKind kind) {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.host1;
@@ -930,10 +1022,6 @@ class AdviceSimulationTest {
             cluster.write(cluster.host2, LOST_WRITES);
             cluster.fixture.settle();
             cluster.fixture.settle();
-            if (kind == OperationKind.UPDATE_PEER_URL) {
-                cluster.changePeerUrl(host);
-                cluster.fixture.settle();
-            }
             cluster.fixture.submit(host, OperationRequest.of(kind));
             // A reboot lock leaves the stop to the reboot.
             assertEquals(
@@ -1028,16 +1116,13 @@ class AdviceSimulationTest {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"DEFRAGMENT", "RESTART", "UPDATE_PEER_URL"})
+    @EnumSource(names = {"DEFRAGMENT", "RESTART"})
     void rolledBackMemberKeepsCrashingWithoutRestartPolicy(OperationKind kind) {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.host1;
             host.unit().setRestartPolicy(RestartPolicy.NO);
             SimulatedHost.DiskImage image = host.saveDiskImage();
             cluster.write(cluster.host2, LOST_WRITES);
-            if (kind == OperationKind.UPDATE_PEER_URL) {
-                cluster.changePeerUrl(host);
-            }
             cluster.fixture.settle();
             cluster.fixture.settle();
             cluster.fixture.submit(host, OperationRequest.of(kind));
@@ -1397,7 +1482,7 @@ class AdviceSimulationTest {
             cluster.changePeerUrl(host);
             cluster.fixture.settle();
 
-            assertFalse(commandsOf(cluster.run(host, "update-peer-url", Outcome.REFUSED))
+            assertFalse(commandsOf(cluster.run(host, "restart", Outcome.REFUSED))
                     .contains("etcd-agentctl start"));
         });
     }
@@ -1409,7 +1494,7 @@ class AdviceSimulationTest {
             cluster.repair();
             cluster.changePeerUrl(cluster.host1);
             cluster.fixture.settle();
-            cluster.run(cluster.host1, "update-peer-url --allow-outage", Outcome.SUCCEEDED);
+            cluster.followAdvice(cluster.host1);
             cluster.host1.restartAgent();
             cluster.host2.wipeData();
             cluster.host3.wipeData();
@@ -1462,7 +1547,7 @@ class AdviceSimulationTest {
             cluster.repair();
             cluster.changePeerUrl(cluster.host1);
             cluster.fixture.settle();
-            cluster.run(cluster.host1, "update-peer-url --allow-outage", Outcome.SUCCEEDED);
+            cluster.followAdvice(cluster.host1);
             cluster.host3.wipeDisk();
             cluster.inventory.setLost(cluster.host3, false);
             cluster.host3.powerOn();

@@ -116,7 +116,6 @@ public final class CommandParser {
             case "defragment" -> immediate(request(OperationKind.DEFRAGMENT));
             case "recover" -> confirmed(request(OperationKind.RECOVER));
             case "leave" -> confirmed(request(OperationKind.LEAVE));
-            case "update-peer-url" -> confirmed(request(OperationKind.UPDATE_PEER_URL));
             case "remove" -> confirmed(request(OperationKind.REMOVE).withMember(next()));
             case "join" ->
                 confirmed(request(OperationKind.JOIN)

@@ -36,7 +36,7 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     private static final Duration DETECTION_TIME = Duration.ofSeconds(30);
 
     private static final Set<OperationKind> PLANNED_STOPS =
-            EnumSet.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.UPDATE_PEER_URL);
+            EnumSet.of(OperationKind.RESTART, OperationKind.STOP);
 
     /** The state that the invariants track for a host. */
     private static final class HostState {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
@@ -53,7 +54,6 @@ final class DisasterSchedule {
             Fault.NOSPACE,
             Fault.POWER_CUT);
 
-    private static final String UPDATE_PEER_URL_COMMAND = "etcd-agentctl update-peer-url";
     private static final int MAX_EVENTS = 10;
     private static final int MAX_FILE_CHANGES = 100;
     private static final EtcdVersion INCOMPATIBLE_VERSION = new EtcdVersion(3, 7, 0);
@@ -288,6 +288,7 @@ final class DisasterSchedule {
                 }
                 runAsync(host, "etcd-agentctl restart --if-required");
             }
+            case 9 -> changePeerUrl(host);
             default -> startOperation(host, pick(List.of(OperationKind.values())));
         }
         if (random.nextInt(4) == 0) {
@@ -324,18 +325,25 @@ final class DisasterSchedule {
                         justified ? inventory.provision().orElse(other) : randomHost(),
                         line);
             }
-            case UPDATE_PEER_URL -> {
-                if (justified) {
-                    note("the peer URL of " + host.name() + " changes");
-                    invariants.onTampering(host);
-                    String peerUrl = "http://" + host.name() + ":2381";
-                    host.changeSettings(settings -> settings.withPeerUrl(URI.create(peerUrl))
-                            .withInitialCluster(settings.initialCluster()
-                                    .replace(settings.peerUrl().toString(), peerUrl)));
-                }
-                runAsync(host, UPDATE_PEER_URL_COMMAND);
-            }
         }
+    }
+
+    private void changePeerUrl(SimulatedHost host) {
+        note("the peer URL of " + host.name() + " changes");
+        invariants.onTampering(host);
+        String peerUrl = "http://" + host.name() + ":2381";
+        host.changeSettings(settings -> settings.withPeerUrl(URI.create(peerUrl))
+                .withInitialCluster(settings.initialCluster().replace(settings.peerUrl().toString(), peerUrl)));
+        terminals.start("peer URL", () -> applyPeerUrl(host));
+    }
+
+    /** Runs the member update that {@code diagnose} suggests, if any. */
+    private void applyPeerUrl(SimulatedHost host) {
+        shell.run(host, "etcd-agentctl diagnose").steps().stream()
+                .map(NextStep::command)
+                .filter(command -> command != null && command.contains("etcdctl member update"))
+                .findFirst()
+                .ifPresent(command -> shell.run(host, command));
     }
 
     private void startRollout(SimulatedHost host, RolloutKind kind) {
@@ -606,11 +614,9 @@ final class DisasterSchedule {
             host.installVersion(version);
             Shell.Output output = shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
             // A changed peer URL blocks the restart, although the cluster is healthy.
-            output.steps().stream()
-                    .map(NextStep::command)
-                    .filter(command -> command != null && command.startsWith(UPDATE_PEER_URL_COMMAND))
-                    .findFirst()
-                    .ifPresent(command -> shell.run(host, command));
+            if (output.steps().contains(Steps.SHOW_PEER_URL_UPDATE)) {
+                applyPeerUrl(host);
+            }
         }
     }
 }

@@ -172,19 +172,9 @@ enum EtcdScript {
             assertEquals(2, etcd.removeMember(thirdId, TIMEOUT).members().size());
             third.start().awaitExit(0, REMOVED);
 
-            runner.awaitRefusal(
-                    "Peer URLs already exists", () -> etcd.updateMember(secondId, first.peerUrls(), TIMEOUT));
-            Server moved =
-                    second.with(settings -> settings.withPeerUrl(URI.create("http://" + second.host() + ":2390")));
-            etcd.updateMember(secondId, moved.peerUrls(), TIMEOUT);
             second.put("/b");
-            second.stop();
-            assertEquals(
-                    moved.peerUrls(),
-                    moved.start().members().find(secondId).orElseThrow().peerUrls());
-
             runner.retry(() -> etcd.removeMember(secondId, TIMEOUT));
-            moved.awaitExit(0, REMOVED);
+            second.awaitExit(0, REMOVED);
             assertTrue(first.has("/b"));
         }
     },
@@ -387,7 +377,6 @@ enum EtcdScript {
         DISARM,
         ADD_MEMBER,
         REMOVE_MEMBER,
-        UPDATE_MEMBER,
         PROMOTE_MEMBER,
         MOVE_LEADER,
         DEFRAGMENT,
@@ -433,7 +422,6 @@ enum EtcdScript {
                 case DISARM -> etcd.disarm(new Alarm(id, ClusterState.NOSPACE), TIMEOUT);
                 case ADD_MEMBER -> etcd.addMember(urls, true, TIMEOUT);
                 case REMOVE_MEMBER -> etcd.removeMember(id, TIMEOUT);
-                case UPDATE_MEMBER -> etcd.updateMember(id, urls, TIMEOUT);
                 case PROMOTE_MEMBER -> etcd.promoteMember(id, TIMEOUT);
                 case MOVE_LEADER -> etcd.moveLeader(id, TIMEOUT);
                 case DEFRAGMENT -> etcd.defragment(TIMEOUT);

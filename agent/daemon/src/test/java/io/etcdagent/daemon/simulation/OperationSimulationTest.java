@@ -25,7 +25,6 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.Verdict;
-import java.net.URI;
 import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
@@ -66,7 +65,6 @@ class OperationSimulationTest {
         JOIN_REPLACE,
         LEAVE,
         REMOVE,
-        UPDATE_PEER_URL,
         DEFRAGMENT,
         CLEAR_ALARM
     }
@@ -400,14 +398,6 @@ class OperationSimulationTest {
                                     GateId.HOST_LOST,
                                     OperationRequest.of(OperationKind.REMOVE).withMember("host3")),
                             () -> voters().equals(List.of("host1", "host2")));
-                }
-                case UPDATE_PEER_URL -> {
-                    URI url = URI.create("http://host1:2381");
-                    host.changeSettings(settings -> settings.withPeerUrl(url));
-                    run(
-                            host,
-                            OperationRequest.of(OperationKind.UPDATE_PEER_URL),
-                            () -> data().membership().findByPeerUrl(url).isPresent());
                 }
                 case DEFRAGMENT -> {
                     clients.writeHistory(500L << 20);

@@ -261,7 +261,7 @@ final class Shell {
             disarmAlarms(host, etcdctl(host, line));
         } else if (command instanceof Command.UpdateMember update) {
             etcdctl(host, line)
-                    .updateMember(MemberId.parse(update.id()), List.of(URI.create(update.peerUrl())), CALL_TIMEOUT);
+                    .updateMember(MemberId.parse(update.id()), URI.create(update.peerUrl()), CALL_TIMEOUT);
         } else if (command instanceof Command.PromoteMember promote) {
             etcdctl(host, line).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
         } else {
@@ -335,7 +335,7 @@ final class Shell {
     }
 
     /** Connects to the endpoint in the line, to a member that the host's agent reports as healthy, or else to the local one. */
-    private EtcdConnection etcdctl(SimulatedHost host, String line) {
+    private SimulatedConnection etcdctl(SimulatedHost host, String line) {
         Matcher printed = FIRST_ENDPOINT.matcher(line);
         if (printed.find()) {
             return connect(host, printed.group(1));
@@ -361,8 +361,8 @@ final class Shell {
         }
     }
 
-    private EtcdConnection connect(SimulatedHost host, String endpoint) {
-        return etcd.connections(host.name(), scheduler.newProcess("etcdctl")).get(URI.create(endpoint));
+    private SimulatedConnection connect(SimulatedHost host, String endpoint) {
+        return new SimulatedConnection(URI.create(endpoint), host.name(), etcd, scheduler, scheduler.newProcess("etcdctl"));
     }
 
     private void systemctl(SimulatedHost host, Systemctl command) {

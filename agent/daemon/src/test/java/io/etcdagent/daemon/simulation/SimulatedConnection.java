@@ -391,13 +391,13 @@ final class SimulatedConnection implements EtcdConnection {
                 server -> membership(server).remove(id));
     }
 
-    @Override
-    public MemberList updateMember(MemberId id, List<URI> peerUrls, Duration timeout) throws EtcdException {
+    /** Only etcdctl makes this call. */
+    MemberList updateMember(MemberId id, URI peerUrl, Duration timeout) throws EtcdException {
         return call(
                 "update member " + id,
                 Scope.USER_ON_VOTERS,
                 timeout,
-                server -> membership(server).update(id, peerUrls.get(0)));
+                server -> membership(server).update(id, peerUrl));
     }
 
     @Override

@@ -20,7 +20,6 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.UnlockRequest;
-import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -122,17 +121,13 @@ class StopSimulationTest {
         });
     }
 
-    @ParameterizedTest
-    @EnumSource(names = {"STOP", "UPDATE_PEER_URL"})
-    void operation_agentKilledAfterIneffectiveStop_fails(OperationKind kind) {
+    @Test
+    void stop_agentKilledAfterIneffectiveStop_fails() {
         Scheduler.runMany(1, scheduler -> {
             RepairFixture fixture = new RepairFixture(scheduler, 3);
             SimulatedHost host = fixture.hosts.get(0);
-            if (kind == OperationKind.UPDATE_PEER_URL) {
-                host.changeSettings(settings -> settings.withPeerUrl(URI.create("http://host1:2381")));
-            }
 
-            crashAfterStop(fixture, host, ActiveState.INACTIVE, () -> host.submit(kind));
+            crashAfterStop(fixture, host, ActiveState.INACTIVE, () -> host.submit(OperationKind.STOP));
 
             assertEquals(OperationState.FAILED, fixture.lastOperation(host).state());
             assertEquals(List.of(), fixture.etcd.committedKeys(SimulatedAgent.KEYS.disruption()));

@@ -11,7 +11,6 @@ import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
@@ -64,6 +63,7 @@ public final class RepairPlanner {
                     planner -> planner.fix(planner.target.slowLeader().orElseThrow())),
             new Row(RepairPlanner::needsExamination, RepairPlanner::examine),
             new Row(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
+            new Row(planner -> planner.applyPeerUrl().isPresent(), planner -> planner.applyPeerUrl().orElseThrow()),
             new Row(RepairPlanner::canStart, RepairPlanner::start),
             new Row(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
             new Row(planner -> planner.target.members().isEmpty(), RepairPlanner::findCluster),
@@ -72,7 +72,6 @@ public final class RepairPlanner {
                     RepairPlanner::fixHost),
             new Row(planner -> planner.target.quorum() != Quorum.SERVING, RepairPlanner::restoreQuorum),
             // From here on, the target cluster has a quorum.
-            new Row(RepairPlanner::hasLeftPeerUrl, RepairPlanner::fixMemberList),
             new Row(
                     planner -> planner.needsJoin()
                             && !planner.state.refusingPeers().isEmpty(),
@@ -82,11 +81,9 @@ public final class RepairPlanner {
             new Row(RepairPlanner::hasLostWrites, RepairPlanner::resolveLostWrites),
             new Row(planner -> planner.otherRecord().isPresent(), RepairPlanner::awaitOtherHost),
             new Row(planner -> planner.joiningMember().isPresent(), RepairPlanner::resolveJoiningMember),
-            new Row(RepairPlanner::isCutOffByPeerUrl, RepairPlanner::updatePeerUrl),
             new Row(RepairPlanner::canReplace, RepairPlanner::replace),
             new Row(RepairPlanner::isUnderMaintenance, RepairPlanner::endMaintenance),
             new Row(planner -> !planner.unhealthyOthers().isEmpty(), RepairPlanner::repairOthers),
-            new Row(planner -> planner.state.peerUrlChange().isPresent(), RepairPlanner::updatePeerUrl),
             new Row(
                     planner -> planner.firstProblem().isPresent(),
                     planner -> planner.fix(planner.firstProblem().orElseThrow())),
@@ -248,53 +245,17 @@ public final class RepairPlanner {
                 RepairAction.FIX_MANUALLY, new NextStep("etcd may still be starting. To read its log", commands.log()));
     }
 
-    private boolean isCutOffByPeerUrl() {
-        return state.peerUrlChange().isPresent() && !isServing() && !state.needsNewData();
-    }
-
-    /** True if etcd already runs with its new peer URL, and the gates of the agent's own update would fail. */
-    private boolean hasLeftPeerUrl() {
-        return state.peerUrlChange()
-                        .filter(change -> state.refusingPeers().contains(change.member()))
-                        .isPresent()
-                && (!unhealthyOthers().isEmpty()
-                        || state.disruption().isPresent()
-                        || !target.alarms().isEmpty());
-    }
-
-    private Plan fixMemberList() {
-        return Plan.of(
-                RepairAction.FIX_MANUALLY,
-                updateMemberList(state.peerUrlChange().orElseThrow()));
-    }
-
-    private Plan updatePeerUrl() {
-        String outage = quorumSize() > otherVoters().size() && isServing() ? " --allow-outage" : "";
-        return Plan.of(
-                RepairAction.UPDATE_PEER_URL,
-                new NextStep(
-                        "If the configured peer URL is right, apply it"
-                                + (outage.isEmpty() ? "" : " with a short outage"),
-                        PeerUrlChange.UPDATE_COMMAND + outage));
-    }
-
-    private NextStep updateMemberList(PeerUrlChange change) {
-        return Steps.etcdctl(
-                "If the configured peer URL is right, update the member list",
-                state,
-                "member update " + change.member().id().hex() + " --peer-urls="
-                        + ShellWords.quote(change.joinConfiguredUrls()));
+    private Optional<Plan> applyPeerUrl() {
+        return PeerUrlPlanner.plan(state);
     }
 
     // Other clusters
 
     private Plan chooseCluster() {
         List<Member> serving = target.servingVoters();
-        if (isServing() && state.peerUrlChange().isPresent()) {
+        if (isServing() && state.peerUrlChange().isPresent() && applyPeerUrl().isPresent()) {
             // No host could join this member at its listed address.
-            return otherVoters().isEmpty() && target.alarms().isEmpty() && !target.isListUnconfirmed()
-                    ? updatePeerUrl()
-                    : fixMemberList();
+            return applyPeerUrl().orElseThrow();
         }
         // The old cluster still lists the hosts that have moved to a rebuilt one.
         List<String> otherHosts = target.otherClusters().stream()
@@ -643,7 +604,7 @@ public final class RepairPlanner {
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
                     state.peerUrlChange()
-                            .map(this::updateMemberList)
+                            .map(change -> PeerUrlPlanner.updateMemberList(state, change))
                             .orElseGet(() -> new NextStep(
                                     "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match",
                                     "etcd-agentctl members")));

@@ -27,6 +27,11 @@ public final class Steps {
     public static final NextStep RECOVER =
             new NextStep("To replace the member (no data is deleted)", "etcd-agentctl recover");
     public static final NextStep LEAVE = new NextStep("To retire this host", "etcd-agentctl leave").optional();
+
+    /** Points to the plan, because the commands and their order depend on the state of the whole cluster. */
+    public static final NextStep SHOW_PEER_URL_UPDATE =
+            NextStep.diagnose().withPurpose("If the address has changed, to see the commands that apply it");
+
     public static final NextStep CLEAR_ALARM = new NextStep("To clear the alarm", "etcd-agentctl alarms clear");
     public static final NextStep ACCEPT_ROLLBACK = new NextStep(
                     "To continue with the restored data", "etcd-agentctl accept-rollback")

@@ -50,8 +50,10 @@ public record Assessment(
      *
      * @param config etcd's settings, if they are readable
      * @param rebuildSource the local source that loses least; looked for only if there is no quorum
+     * @param peerSettings those of etcd's next start, if the preflight could read them
+     * @param restartable whether the preflight would allow a restart once the member list has those peer URLs
      */
-    public record Host(NodeIdentity node, Optional<LocalMember> config, Optional<RebuildSource> rebuildSource) {}
+    public record Host(NodeIdentity node, Optional<LocalMember> config, Optional<RebuildSource> rebuildSource, Optional<PeerSettings> peerSettings, boolean restartable) {}
 
     public enum Membership {
         LISTED,
@@ -127,7 +129,10 @@ public record Assessment(
                 .toList();
     }
 
-    /** Returns the difference between this host's listed and configured peer URLs, unless they may be aliases. */
+    /**
+     * Returns the difference between this host's listed peer URLs and those of the running etcd, or else of its next
+     * start, unless they may be aliases.
+     */
     public Optional<PeerUrlChange> peerUrlChange() {
         return member.flatMap(entry -> host.config().flatMap(config -> PeerUrlChange.find(entry, config.settings())))
                 .filter(change -> !change.isPossibleAlias());

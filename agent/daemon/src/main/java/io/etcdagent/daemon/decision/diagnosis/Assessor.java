@@ -8,6 +8,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.diagnosis.Diagnosis.Match;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
@@ -24,6 +25,7 @@ import io.etcdagent.protocol.NextStep;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Stream;
 
 /** Derives the {@link Assessment} from the evidence and the failures that match it. Performs no I/O. */
@@ -51,7 +53,8 @@ final class Assessor {
         Data data = assessor.data();
         Membership membership = assessor.membership(data);
         return new Assessment(
-                new Host(evidence.node(), evidence.localConfig(), context.rebuildSource()),
+                new Host(evidence.node(), evidence.localConfig(), context.rebuildSource(), context.preflight().peerSettings(),
+                        context.preflight().excluding(Set.of(Kind.PEER_URL_MISMATCH)).restartBlockers().isEmpty()),
                 evidence.cluster(),
                 context.target(),
                 assessor.member(),
@@ -239,7 +242,7 @@ final class Assessor {
     private Optional<Remedy> remedy(Membership membership) {
         boolean settingsPending = context.preflight()
                 .peerSettings()
-                .filter(PreflightReport.PeerSettings::pending)
+                .filter(PeerSettings::isPending)
                 .isPresent();
         if (settingsPending
                 && (evidence.cluster().successor().isPresent()

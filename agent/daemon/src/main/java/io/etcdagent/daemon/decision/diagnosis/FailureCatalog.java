@@ -17,9 +17,9 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMEND
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
+import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -320,9 +320,6 @@ final class FailureCatalog {
                     .describe("{member} is configured to listen on an address that this host does not have.")
                     .nextStep("List the host's addresses", "ip -br address")
                     .nextStep("Correct etcd's listen and advertise URLs", "{settings}")
-                    .nextStep(new NextStep(
-                                    "If the peer URL has changed, update the member list", PeerUrlChange.UPDATE_COMMAND)
-                            .optional())
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
@@ -443,7 +440,7 @@ final class FailureCatalog {
                     .nextStep("Compare them", "{settings}; {etcdctl} member list")
                     .nextStep(new NextStep(
                                     "Correct the settings. If another member has a new address, run on its host",
-                                    PeerUrlChange.UPDATE_COMMAND)
+                                    "etcd-agentctl diagnose")
                             .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
@@ -640,7 +637,11 @@ final class FailureCatalog {
                 && finding.kind() != PreflightFinding.Kind.PEER_URL_MISMATCH) {
             entry.thenRetry();
         }
-        return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> finding.nextSteps()))
+        // The planner spells the commands that this step points to.
+        List<NextStep> steps = finding.nextSteps().stream()
+                .filter(step -> !step.equals(Steps.SHOW_PEER_URL_UPDATE))
+                .toList();
+        return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> steps))
                 .build(
                         finding.blocksRestart()
                                 ? "Do not start or restart etcd, or reboot this host, until this is fixed."

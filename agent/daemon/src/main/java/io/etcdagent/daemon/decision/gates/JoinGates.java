@@ -412,7 +412,7 @@ public final class JoinGates {
             return fail(
                     "This host cannot reach " + labels(loopbackMembers) + " at a loopback peer URL.",
                     "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
-                    GateMessages.runOn(loopbackMembers, "etcd-agentctl update-peer-url"));
+                    GateMessages.runOn(loopbackMembers, "etcd-agentctl diagnose"));
         }
         if (local.name().equals(DEFAULT_NAME)
                 && replaced.filter(member -> member.name().equals(DEFAULT_NAME)).isEmpty()) {

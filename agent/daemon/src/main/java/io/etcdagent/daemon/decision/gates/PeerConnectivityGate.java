@@ -13,7 +13,6 @@ import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.Predicate;
 
 /**
  * Checks that the local member can make new connections to its peers, because a stop closes the established ones. Only
@@ -25,14 +24,13 @@ public final class PeerConnectivityGate {
     private PeerConnectivityGate() {}
 
     public static GateView check(ClusterView cluster, Set<GateId> overrides) {
-        return beforeStop(cluster, finding -> true).toView(GateId.PEER_CONNECTIVITY, false, overrides);
+        return beforeStop(cluster).toView(GateId.PEER_CONNECTIVITY, false, overrides);
     }
 
-    /** Passes unless a selected connection fails, or the quorum would depend on a member that keeps losing contact. */
-    static GateResult beforeStop(ClusterView cluster, Predicate<Finding> selection) {
+    /** Passes unless a connection fails, or the quorum would depend on a member that keeps losing contact. */
+    private static GateResult beforeStop(ClusterView cluster) {
         Optional<Finding> failure = cluster.findings().stream()
                 .filter(Finding::isOutboundFailure)
-                .filter(selection)
                 .findFirst();
         if (failure.isPresent()) {
             return fail(failure.get().describeWithSource(cluster) + " This member might not rejoin after a stop.");

@@ -203,7 +203,7 @@ public final class RemovalGates {
     }
 
     /** A variant of the stop gate for operations that may reuse the disruption record of the affected member. */
-    static GateResult noOtherDisruption(RecordState record) {
+    private static GateResult noOtherDisruption(RecordState record) {
         return record instanceof RecordState.Owned
                 ? pass("No other member is down for maintenance.")
                 : StopGates.noOtherDisruption(record);

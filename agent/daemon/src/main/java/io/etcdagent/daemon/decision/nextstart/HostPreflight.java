@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -101,7 +103,7 @@ public final class HostPreflight implements Preflight {
     /** Each part reports its own failure as a note, so that it cannot hide the findings of the others. */
     private synchronized PreflightReport check(ClusterView cluster, Deadline deadline) {
         List<PreflightFinding> findings = new ArrayList<>();
-        Optional<PreflightReport.PeerSettings> peerSettings = Optional.empty();
+        Optional<PeerSettings> peerSettings = Optional.empty();
         try {
             NextStart nextStart = reader.read();
             lastDefinition = nextStart;
@@ -220,7 +222,7 @@ public final class HostPreflight implements Preflight {
         PeerUrlChange change =
                 PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
         if (change != null && !change.isPossibleAlias()) {
-            return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), PeerUrlChange.NEXT_STEPS));
+            return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), List.of(NextStep.manual("If the setting is wrong, revert it"), Steps.SHOW_PEER_URL_UPDATE)));
         }
         List<URI> listedUrls = member.get().peerUrls();
         // Only a change is reported, because NAT or a proxy may explain an existing mismatch.
@@ -236,16 +238,14 @@ public final class HostPreflight implements Preflight {
         return List.of();
     }
 
-    private static Optional<PreflightReport.PeerSettings> peerSettings(NextStart nextStart) {
+    private static Optional<PeerSettings> peerSettings(NextStart nextStart) {
         EtcdSettings settings = nextStart.settings();
-        List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
-        boolean pending = nextStart
+        SourcedValue<List<URI>> urls = settings.urls("initial-advertise-peer-urls");
+        Optional<List<URI>> runningUrls = nextStart
                 .runningSettings()
-                .filter(running ->
-                        !running.urls("initial-advertise-peer-urls").value().equals(urls))
-                .isPresent();
-        return settings.isSet("initial-advertise-peer-urls") && !urls.isEmpty()
-                ? Optional.of(new PreflightReport.PeerSettings(urls, listensOn(settings, urls), pending))
+                .map(running -> running.urls("initial-advertise-peer-urls").value());
+        return settings.isSet("initial-advertise-peer-urls") && !urls.value().isEmpty()
+                ? Optional.of(new PeerSettings(urls, listensOn(settings, urls.value()), runningUrls))
                 : Optional.empty();
     }
 

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
-import java.net.URI;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -15,15 +15,6 @@ import java.util.stream.Collectors;
  * @param peerSettings the peer settings of the next start, or empty if they are unknown or not set
  */
 public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSettings> peerSettings) {
-
-    /**
-     * The address at which etcd expects its peers to connect.
-     *
-     * @param advertisedUrls etcd's {@code --initial-advertise-peer-urls}; never empty
-     * @param listening whether {@code --listen-peer-urls} covers one of these URLs
-     * @param pending whether the running etcd is known to have been started with other URLs
-     */
-    public record PeerSettings(List<URI> advertisedUrls, boolean listening, boolean pending) {}
 
     /** The ID of the health check that shows a report. */
     public static final String CHECK_ID = "preflight";

@@ -64,14 +64,6 @@ public interface EtcdConnection {
     MemberList removeMember(MemberId member, Duration timeout) throws EtcdException;
 
     /**
-     * Replaces a member's peer URLs. Must not be called for a learner, which etcd before 3.5.31 and 3.6.12 would turn
-     * into a voter.
-     *
-     * @throws EtcdException of kind {@code REFUSED} if another member has one of the URLs
-     */
-    MemberList updateMember(MemberId member, List<URI> peerUrls, Duration timeout) throws EtcdException;
-
-    /**
      * Promotes a learner to a voter. Requires etcd 3.4 or later.
      *
      * @throws EtcdException of kind {@code REFUSED} until the learner has 90% of the leader's log

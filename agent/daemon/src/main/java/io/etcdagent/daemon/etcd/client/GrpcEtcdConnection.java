@@ -33,8 +33,6 @@ import io.etcd.jetcd.api.MemberPromoteRequest;
 import io.etcd.jetcd.api.MemberPromoteResponse;
 import io.etcd.jetcd.api.MemberRemoveRequest;
 import io.etcd.jetcd.api.MemberRemoveResponse;
-import io.etcd.jetcd.api.MemberUpdateRequest;
-import io.etcd.jetcd.api.MemberUpdateResponse;
 import io.etcd.jetcd.api.MoveLeaderRequest;
 import io.etcd.jetcd.api.Permission;
 import io.etcd.jetcd.api.RangeRequest;
@@ -204,17 +202,6 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 MemberRemoveRequest.newBuilder().setID(member.value()).build();
         MemberRemoveResponse response =
                 rpc.call(ClusterGrpc.getMemberRemoveMethod(), request, "removing member " + member.hex(), timeout);
-        return MemberList.of(response.getHeader(), response.getMembersList());
-    }
-
-    @Override
-    public MemberList updateMember(MemberId member, List<URI> peerUrls, Duration timeout) throws EtcdException {
-        MemberUpdateRequest request = MemberUpdateRequest.newBuilder()
-                .setID(member.value())
-                .addAllPeerURLs(peerUrls.stream().map(URI::toString).toList())
-                .build();
-        MemberUpdateResponse response =
-                rpc.call(ClusterGrpc.getMemberUpdateMethod(), request, "updating member " + member.hex(), timeout);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 

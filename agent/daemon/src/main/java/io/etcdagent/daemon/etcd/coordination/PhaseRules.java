@@ -33,7 +33,7 @@ public final class PhaseRules {
     private static final Set<Phase> START_REACHED = EnumSet.of(START, CATCH_UP, PROMOTE, VERIFY, COMPARE, CLEANUP);
     private static final Set<Phase> MEMBERSHIP_CHANGE_COMMITTED =
             union(START_REACHED, REMOVE, ADD, BOOTSTRAP, MOVE_ASIDE);
-    private static final Set<Phase> STOP_REACHED = union(MEMBERSHIP_CHANGE_COMMITTED, STOP, HOOK, Phase.UPDATE);
+    private static final Set<Phase> STOP_REACHED = union(MEMBERSHIP_CHANGE_COMMITTED, STOP, HOOK);
     private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, RESCUE_TIMER);
     private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);
 
@@ -87,10 +87,6 @@ public final class PhaseRules {
      * For a rebuild, which removes no member, it is {@link Phase#MOVE_ASIDE}.
      */
     public static boolean isCommittedMembershipChange(OperationKind kind, Phase phase) {
-        if (kind == OperationKind.UPDATE_PEER_URL) {
-            // From the start phase on, crash recovery treats the operation as a restart.
-            return phase == Phase.UPDATE;
-        }
         return kind.changesMembership() && MEMBERSHIP_CHANGE_COMMITTED.contains(phase);
     }
 }

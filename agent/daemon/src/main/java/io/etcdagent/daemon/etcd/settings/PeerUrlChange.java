@@ -2,7 +2,6 @@ package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.UrlHost;
-import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.Collections;
 import java.util.List;
@@ -19,22 +18,18 @@ import java.util.stream.Collectors;
  */
 public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrls) {
 
-    /** The command that applies the change to the member list. */
-    public static final String UPDATE_COMMAND = "etcd-agentctl update-peer-url";
-
-    public static final List<NextStep> NEXT_STEPS = List.of(
-            NextStep.manual("If the setting is wrong, revert it"),
-            new NextStep("If the address has changed, run", UPDATE_COMMAND));
-
     private static final String SETTING = "initial-advertise-peer-urls";
     private static final Pattern IP_ADDRESS = Pattern.compile("[\\d.]+|\\[.*]");
 
     /** Compares the entry with the settings. Returns empty if they share a URL, or if the setting is absent. */
     public static Optional<PeerUrlChange> find(Member member, EtcdSettings settings) {
-        SourcedValue<List<URI>> configuredUrls = settings.urls(SETTING);
-        boolean changed = settings.isSet(SETTING)
-                && !configuredUrls.value().isEmpty()
-                && Collections.disjoint(member.peerUrls(), configuredUrls.value());
+        return settings.isSet(SETTING) ? find(member, settings.urls(SETTING)) : Optional.empty();
+    }
+
+    /** Compares the entry with the value of the setting. Returns empty if they share a URL, or if it has none. */
+    public static Optional<PeerUrlChange> find(Member member, SourcedValue<List<URI>> configuredUrls) {
+        boolean changed =
+                !configuredUrls.value().isEmpty() && Collections.disjoint(member.peerUrls(), configuredUrls.value());
         return changed ? Optional.of(new PeerUrlChange(member, configuredUrls)) : Optional.empty();
     }
 

@@ -18,7 +18,6 @@ import io.etcdagent.daemon.operation.maintenance.DefragmentOperation;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.membership.LeaveOperation;
 import io.etcdagent.daemon.operation.membership.RemoveOperation;
-import io.etcdagent.daemon.operation.membership.UpdatePeerUrlOperation;
 import io.etcdagent.daemon.operation.replace.JoinOperation;
 import io.etcdagent.daemon.operation.replace.RebuildOperation;
 import io.etcdagent.daemon.operation.replace.RecoverOperation;
@@ -42,7 +41,6 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
             case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));
             case CLEAR_ALARM -> onMember(run -> new ClearAlarmOperation(run, services, storage));
             case REMOVE -> onMember(run -> new RemoveOperation(run, services));
-            case UPDATE_PEER_URL -> onMember(run -> new UpdatePeerUrlOperation(run, services, replacement.peerCheck()));
             case LEAVE ->
                 new OperationSpec(
                         this::lastKnownNode,

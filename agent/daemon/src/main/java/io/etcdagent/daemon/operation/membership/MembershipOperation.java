@@ -33,7 +33,7 @@ abstract class MembershipOperation extends ResumableOperation {
         this.removal = new MemberRemoval(services);
     }
 
-    /** Returns the member that the operation removes or updates, or empty if it cannot be identified. */
+    /** Returns the member that the operation removes, or empty if it cannot be identified. */
     Optional<MemberId> affectedMember(ClusterView cluster) {
         return Optional.of(run.node().member());
     }

@@ -1,5 +1,5 @@
 /**
- * The operations that remove or update an existing member: leave, remove and update-peer-url.
+ * The operations that remove an existing member: leave and remove.
  *
  * <p>Each operation changes the member list with a single call. After an interruption, the member list shows whether
  * that call took effect, and thus whether the operation must be completed.

@@ -65,7 +65,7 @@ final class RepairPlannerTest {
     private static final Host HOST = new Host(
             new NodeIdentity("m1", "1", COMMANDS.unit(), "systemd", COMMANDS),
             Optional.empty(),
-            Optional.of(new RebuildSource(Optional.empty(), 9)));
+            Optional.of(new RebuildSource(Optional.empty(), 9)), Optional.empty(), true);
 
     private enum Peers {
         HEALTHY,
@@ -196,8 +196,7 @@ final class RepairPlannerTest {
                 .forEach(size -> Stream.of(Incident.values()).forEach(incident -> enumerate(size, incident)));
 
         assertEquals(Map.of(), violations);
-        // A changed peer URL needs etcd's settings; AdviceSimulationTest covers it.
-        assertEquals(EnumSet.complementOf(EnumSet.of(RepairAction.UPDATE_PEER_URL)), actions);
+        assertEquals(EnumSet.allOf(RepairAction.class), actions);
     }
 
     private void enumerate(int size, Incident incident) {

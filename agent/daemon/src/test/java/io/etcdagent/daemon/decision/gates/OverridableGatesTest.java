@@ -19,7 +19,6 @@ class OverridableGatesTest {
                 arguments(OperationKind.RESTART, StopGates.GATES),
                 arguments(OperationKind.STOP, StopGates.GATES),
                 arguments(OperationKind.DEFRAGMENT, StopGates.GATES),
-                arguments(OperationKind.UPDATE_PEER_URL, StopGates.GATES),
                 arguments(OperationKind.RECOVER, RecoverGates.GATES),
                 arguments(OperationKind.JOIN, JoinGates.GATES),
                 arguments(OperationKind.REBUILD, RebuildGates.GATES),

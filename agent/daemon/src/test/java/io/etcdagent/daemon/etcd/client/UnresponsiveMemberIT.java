@@ -75,7 +75,6 @@ class UnresponsiveMemberIT {
                         "addMember",
                         target -> target.addMember(List.of(URI.create("http://127.0.0.1:1")), true, SHORT_TIMEOUT)),
                 Map.entry("removeMember", target -> target.removeMember(new MemberId(1), SHORT_TIMEOUT)),
-                Map.entry("updateMember", target -> target.updateMember(new MemberId(1), List.of(), SHORT_TIMEOUT)),
                 Map.entry("promoteMember", target -> target.promoteMember(new MemberId(1), SHORT_TIMEOUT)),
                 Map.entry("revision", target -> target.revision(SHORT_TIMEOUT)),
                 Map.entry("hashKv", target -> target.hashKv(0, SHORT_TIMEOUT)),

@@ -43,7 +43,6 @@ class PhaseRulesTest {
             RESCUE_TIMER x x - - - - -
             STOP         x x x - x - -
             HOOK         x x x x x - -
-            UPDATE       x x x x - - -
             REMOVE       x x x x - x -
             MOVE_ASIDE   x x x x - x -
             ADD          x x x x - x -
@@ -90,9 +89,7 @@ class PhaseRulesTest {
                     PhaseRules.needsExplicitStart(kind, phase),
                     name);
             assertEquals(
-                    kind == OperationKind.UPDATE_PEER_URL
-                            ? phase == Phase.UPDATE
-                            : REPLACEMENT_KINDS.contains(kind) && columns.get(5),
+                    REPLACEMENT_KINDS.contains(kind) && columns.get(5),
                     PhaseRules.isCommittedMembershipChange(kind, phase),
                     name);
             assertEquals(

@@ -1,0 +1,150 @@
+package io.etcdagent.daemon.decision.advice;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.PeerSettings;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.ShellWords;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * Plans how a changed peer URL takes effect: {@code etcdctl member update}, and then a restart, unless etcd is down or
+ * has already been restarted. The update comes first, because it needs a quorum and the preflight requires it.
+ *
+ * <p>Between the two, no peer can connect to the member. So the update is advised only if the restart can follow.
+ */
+final class PeerUrlPlanner {
+
+    private final Assessment state;
+    private final ClusterView target;
+    private final Member member;
+    private final Optional<PeerSettings> settings;
+
+    private PeerUrlPlanner(Assessment state, Member member) {
+        this.state = state;
+        this.target = state.target();
+        this.member = member;
+        this.settings = state.host().peerSettings();
+    }
+
+    /** Returns the plan, or empty if the peer URL is unchanged or something else has to be repaired first. */
+    static Optional<Plan> plan(Assessment state) {
+        return state.member().flatMap(member -> new PeerUrlPlanner(state, member).plan());
+    }
+
+    private Optional<Plan> plan() {
+        // A member that serves without this host's etcd has not moved here.
+        boolean canMove = target.quorum() == Quorum.SERVING
+                && (isServing() || !(state.needsNewData() || target.mayLackLocalWrites() || target.isServing(member)));
+        if (!canMove) {
+            return Optional.empty();
+        }
+        PeerUrlChange change = findChange().orElse(null);
+        if (change == null) {
+            // The member list may have been updated without the restart.
+            return state.peerUrlChange()
+                    .filter(outdated -> needsRestart())
+                    .flatMap(outdated -> restartCommand())
+                    .map(restart -> fix(new NextStep("To let etcd use its new peer URL", restart)));
+        }
+        if (member.learner()) {
+            // Before 3.5.31 and 3.6.12, an update turns a learner into a voter. One that serves is promoted first.
+            return isServing() ? Optional.empty() : Optional.of(rejoin());
+        }
+        NextStep update = updateMemberList(state, change);
+        if (!needsRestart()) {
+            return Optional.of(ifListening(update));
+        }
+        // Two members that have been updated but not restarted would block each other's restart.
+        if (isServing() && target.findings().stream().anyMatch(Finding::isOutboundFailure)) {
+            return Optional.empty();
+        }
+        return restartCommand()
+                .map(restart -> new NextStep(update.purpose() + " and restart etcd", update.command() + " && " + restart))
+                .map(this::ifListening);
+    }
+
+    static NextStep updateMemberList(Assessment state, PeerUrlChange change) {
+        return Steps.etcdctl(
+                "If the configured peer URL is right, update the member list",
+                state,
+                "member update " + change.member().id().hex() + " --peer-urls="
+                        + ShellWords.quote(change.joinConfiguredUrls()));
+    }
+
+    private boolean isServing() {
+        return state.process() == ProcessState.SERVING;
+    }
+
+    /** Compares the member list with etcd's next start, because a running etcd may still have the former URLs. */
+    private Optional<PeerUrlChange> findChange() {
+        return settings.isEmpty()
+                ? state.peerUrlChange()
+                : PeerUrlChange.find(member, settings.get().advertisedUrls())
+                        .filter(change -> !change.isPossibleAlias());
+    }
+
+    private boolean needsRestart() {
+        if ((!isServing() && state.process() != ProcessState.RUNNING)
+                || state.host().node().unitKind().equals(NodeIdentity.NO_UNIT)) {
+            return false;
+        }
+        // If the settings of the running etcd are unknown, only its listed port shows whether it has moved.
+        return settings.filter(known -> known.runningUrls().isPresent())
+                .map(PeerSettings::isPending)
+                .orElseGet(() -> !state.refusingPeers().contains(member));
+    }
+
+    /** Returns the command that restarts etcd, or empty if that has to wait. */
+    private Optional<String> restartCommand() {
+        if (!state.host().restartable()) {
+            return Optional.empty();
+        }
+        ManualCommands commands = state.host().node().manualCommands();
+        List<Member> others = state.otherMembers();
+        if (state.cluster().isSplit()) {
+            // The agent stops no member during a split, which ends only once the other hosts can join.
+            return others.isEmpty() ? Optional.of(commands.restart()) : Optional.empty();
+        }
+        boolean undisturbed = others.stream().allMatch(target::isHealthy)
+                && target.alarms().isEmpty()
+                && target.dataLoss().cluster().isEmpty()
+                && state.disruption().isEmpty()
+                && state.intent() == Intent.NONE;
+        if (undisturbed) {
+            boolean outage = target.members().orElseThrow().voters().size() <= 2;
+            return Optional.of("etcd-agentctl restart" + (outage ? " --allow-outage" : ""));
+        }
+        // The quorum does not depend on a member that is cut off. Several of them would wait for each other's gates.
+        return isServing() ? Optional.empty() : Optional.of(commands.stop() + " && " + Steps.START.command());
+    }
+
+    private Plan ifListening(NextStep step) {
+        return settings.map(PeerSettings::listening).orElse(true)
+                ? fix(step)
+                : fix(NextStep.manual("etcd would not listen on its configured peer URL. Correct listen-peer-urls or"
+                                + " initial-advertise-peer-urls"))
+                        .or(step.withPurpose("If NAT or a proxy forwards that address, apply it")
+                                .optional());
+    }
+
+    private Plan rejoin() {
+        return fix(new NextStep(
+                "If the configured peer URL is right, add this learner again",
+                Steps.LEAVE.command() + " && " + Steps.join(target.servingVoters()).command()));
+    }
+
+    private static Plan fix(NextStep step) {
+        return Plan.of(RepairAction.FIX_MANUALLY, step);
+    }
+}
