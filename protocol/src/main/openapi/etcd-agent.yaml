@@ -1744,7 +1744,7 @@ components:
         hook: { type: string, description: The hook that runs on each node while its etcd is down. }
         ifRequired: { type: boolean, description: Whether members without a pending restart are skipped. }
         settleMillis: { type: integer, format: int64, description: How long the start gates must pass continuously on each member. }
-        failureBudget: { type: integer, format: int32, description: Ignored. It is 0 unless version 0.1.0 started the rollout. }
+        failureBudget: { type: integer, format: int32, description: Always 0. }
         upgrade: { $ref: "#/components/schemas/UpgradeView", description: Set for an upgrade. }
         window: { type: string, description: The maintenance window. }
         overrides: { type: array, items: { type: string }, description: The soft gates that are overridden on every member. }

@@ -47,20 +47,11 @@ public enum GateId implements WireEnum {
             REBOOT_LOCK),
     NO_LEARNER_JOINING("No other member is joining.", RESTART, STOP, DEFRAGMENT),
     ONE_LEADER,
-    CAUGHT_UP(
-            "The other voters have applied almost everything that is committed.",
-            RESTART,
-            STOP,
-            DEFRAGMENT,
-            LEAVE),
+    CAUGHT_UP("The other voters have applied almost everything that is committed.", RESTART, STOP, DEFRAGMENT, LEAVE),
     NO_OTHER_DISRUPTION,
     LOCK_AVAILABLE,
     SAME_MEMBER,
-    PEER_CONNECTIVITY(
-            "The member can make new connections to its peers, and they are stable.",
-            RESTART,
-            STOP,
-            START),
+    PEER_CONNECTIVITY("The member can make new connections to its peers, and they are stable.", RESTART, STOP, START),
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
     PREFLIGHT(

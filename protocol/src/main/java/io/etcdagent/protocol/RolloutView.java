@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  * The state of a rollout. {@code GET /v1/rollouts/current/events} sends the new state after each change. See {@link
  * RolloutRequest} for the options.
  *
- * @param failureBudget ignored, and 0 in a new rollout. Kept because 0.1.0 stores it and includes it in the signature
+ * @param failureBudget always 0. Kept because {@code /v1} requires it, and 0.2.0 stores and signs it
  * @param upgrade the details of an upgrade, or null for any other kind
  * @param pause the details of the pause, or null unless the rollout is paused
  * @param notes notes on the upgrade, the maintenance window and membership changes since the start
@@ -174,7 +174,6 @@ public record RolloutView(
                 .hook(hook)
                 .ifRequired(ifRequired)
                 .settleMillis(settleMillis)
-                .failureBudget(failureBudget)
                 .upgrade(upgrade)
                 .window(window)
                 .overrides(overrides)
@@ -203,7 +202,6 @@ public record RolloutView(
         private @Nullable String hook;
         private boolean ifRequired;
         private long settleMillis;
-        private int failureBudget;
         private @Nullable UpgradeView upgrade;
         private @Nullable String window;
         private @Nullable List<String> overrides;
@@ -254,11 +252,6 @@ public record RolloutView(
 
         public Builder settleMillis(long settleMillis) {
             this.settleMillis = settleMillis;
-            return this;
-        }
-
-        public Builder failureBudget(int failureBudget) {
-            this.failureBudget = failureBudget;
             return this;
         }
 
@@ -315,7 +308,7 @@ public record RolloutView(
                     hook,
                     ifRequired,
                     settleMillis,
-                    failureBudget,
+                    /* failureBudget= */ 0,
                     upgrade,
                     window,
                     overrides,

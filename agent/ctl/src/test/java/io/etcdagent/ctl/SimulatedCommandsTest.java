@@ -79,8 +79,7 @@ class SimulatedCommandsTest extends CtlFixture {
     }
 
     @ParameterizedTest
-    @ValueSource(
-            strings = {"recover", "leave", "remove 1f", "join http://host1:2379", "alarms clear"})
+    @ValueSource(strings = {"recover", "leave", "remove 1f", "join http://host1:2379", "alarms clear"})
     void parse_commandWithPrompt_requiresConfirmation(String arguments) {
         String line = "etcd-agentctl " + arguments;
 

@@ -94,7 +94,8 @@ class MessagesTest {
     void readStrict_retiredName_throws() throws MalformedMessageException {
         byte[] json = utf8("{\"kind\":\"update-peer-url\"}");
 
-        assertEquals("restart", Messages.read(json, OperationRequest.class).kind().wireName());
+        assertEquals(
+                "restart", Messages.read(json, OperationRequest.class).kind().wireName());
         assertThrows(MalformedMessageException.class, () -> Messages.readStrict(json, OperationRequest.class));
     }
 

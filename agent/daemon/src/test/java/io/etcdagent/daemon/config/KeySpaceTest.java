@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.host.time.SystemTime;
@@ -34,7 +34,7 @@ class KeySpaceTest {
             """;
 
     /**
-     * A value in the format of version 0.1.0. Later versions must still be able to read it.
+     * A value in the format of version 0.2.0. Later versions must still be able to read it.
      *
      * @param affectsSafety whether an unknown field must be rejected
      */

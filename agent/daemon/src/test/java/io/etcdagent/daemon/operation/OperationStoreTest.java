@@ -38,18 +38,6 @@ class OperationStoreTest {
         }
     }
 
-    /** Version 0.1.0 saved the cluster that a recovery had left, but not whether the old data may be deleted. */
-    @Test
-    void read_recoveryOfPreviousRelease_keepsOldData() throws Exception {
-        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.RECORD, null, null);
-        String json = VersionedJson.write(recovery.withOldDataRedundant(true));
-        Files.writeString(
-                directory.resolve("checkpoint"),
-                json.replace("\"oldDataRedundant\":true", "\"origin\":{\"clusterId\":\"c1\"}"));
-
-        assertEquals(Optional.of(recovery), store("checkpoint").read());
-    }
-
     @Test
     void read_peerUrlUpdateOfPreviousRelease_isRestart() throws Exception {
         OperationCheckpoint restart = checkpoint(OperationKind.RESTART, Phase.STOP, "run-1", null);

@@ -106,14 +106,18 @@ class AdviceSimulationTest {
         }
 
         private String memberUpdate(SimulatedHost host) {
-            return "etcdctl member update " + host.data().orElseThrow().memberId().hex() + " --peer-urls=http://"
-                    + host.name() + ":2381";
+            return "etcdctl member update "
+                    + host.data().orElseThrow().memberId().hex() + " --peer-urls=http://" + host.name() + ":2381";
         }
 
         private void assertPeerUrlIsApplied(SimulatedHost host) {
             URI peerUrl = URI.create("http://" + host.name() + ":2381");
             assertEquals(peerUrl, fixture.node(host).settings().peerUrl());
-            assertTrue(host.data().orElseThrow().membership().findByPeerUrl(peerUrl).isPresent());
+            assertTrue(host.data()
+                    .orElseThrow()
+                    .membership()
+                    .findByPeerUrl(peerUrl)
+                    .isPresent());
             fixture.scheduler.sleep(Duration.ofMinutes(3), "let the other agents read the member list");
             assertEquals(List.of(), advice(host));
         }
@@ -1482,8 +1486,8 @@ class AdviceSimulationTest {
             cluster.changePeerUrl(host);
             cluster.fixture.settle();
 
-            assertFalse(commandsOf(cluster.run(host, "restart", Outcome.REFUSED))
-                    .contains("etcd-agentctl start"));
+            assertFalse(
+                    commandsOf(cluster.run(host, "restart", Outcome.REFUSED)).contains("etcd-agentctl start"));
         });
     }
 

@@ -35,8 +35,7 @@ final class DisasterInvariants implements SimulatedOperator.Observer {
     /** The time that agents need to notice a change, such as another cluster. */
     private static final Duration DETECTION_TIME = Duration.ofSeconds(30);
 
-    private static final Set<OperationKind> PLANNED_STOPS =
-            EnumSet.of(OperationKind.RESTART, OperationKind.STOP);
+    private static final Set<OperationKind> PLANNED_STOPS = EnumSet.of(OperationKind.RESTART, OperationKind.STOP);
 
     /** The state that the invariants track for a host. */
     private static final class HostState {

@@ -333,7 +333,8 @@ final class DisasterSchedule {
         invariants.onTampering(host);
         String peerUrl = "http://" + host.name() + ":2381";
         host.changeSettings(settings -> settings.withPeerUrl(URI.create(peerUrl))
-                .withInitialCluster(settings.initialCluster().replace(settings.peerUrl().toString(), peerUrl)));
+                .withInitialCluster(
+                        settings.initialCluster().replace(settings.peerUrl().toString(), peerUrl)));
         terminals.start("peer URL", () -> applyPeerUrl(host));
     }
 

@@ -260,8 +260,7 @@ final class Shell {
         } else if (command instanceof Command.DisarmAlarms) {
             disarmAlarms(host, etcdctl(host, line));
         } else if (command instanceof Command.UpdateMember update) {
-            etcdctl(host, line)
-                    .updateMember(MemberId.parse(update.id()), URI.create(update.peerUrl()), CALL_TIMEOUT);
+            etcdctl(host, line).updateMember(MemberId.parse(update.id()), URI.create(update.peerUrl()), CALL_TIMEOUT);
         } else if (command instanceof Command.PromoteMember promote) {
             etcdctl(host, line).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
         } else {
@@ -362,7 +361,8 @@ final class Shell {
     }
 
     private SimulatedConnection connect(SimulatedHost host, String endpoint) {
-        return new SimulatedConnection(URI.create(endpoint), host.name(), etcd, scheduler, scheduler.newProcess("etcdctl"));
+        return new SimulatedConnection(
+                URI.create(endpoint), host.name(), etcd, scheduler, scheduler.newProcess("etcdctl"));
     }
 
     private void systemctl(SimulatedHost host, Systemctl command) {

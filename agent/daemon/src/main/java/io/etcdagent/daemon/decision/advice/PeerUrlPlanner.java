@@ -70,7 +70,8 @@ final class PeerUrlPlanner {
             return Optional.empty();
         }
         return restartCommand()
-                .map(restart -> new NextStep(update.purpose() + " and restart etcd", update.command() + " && " + restart))
+                .map(restart ->
+                        new NextStep(update.purpose() + " and restart etcd", update.command() + " && " + restart))
                 .map(this::ifListening);
     }
 
@@ -141,7 +142,8 @@ final class PeerUrlPlanner {
     private Plan rejoin() {
         return fix(new NextStep(
                 "If the configured peer URL is right, add this learner again",
-                Steps.LEAVE.command() + " && " + Steps.join(target.servingVoters()).command()));
+                Steps.LEAVE.command() + " && "
+                        + Steps.join(target.servingVoters()).command()));
     }
 
     private static Plan fix(NextStep step) {

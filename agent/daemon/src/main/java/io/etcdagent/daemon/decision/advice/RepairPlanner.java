@@ -63,7 +63,9 @@ public final class RepairPlanner {
                     planner -> planner.fix(planner.target.slowLeader().orElseThrow())),
             new Row(RepairPlanner::needsExamination, RepairPlanner::examine),
             new Row(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
-            new Row(planner -> planner.applyPeerUrl().isPresent(), planner -> planner.applyPeerUrl().orElseThrow()),
+            new Row(
+                    planner -> planner.applyPeerUrl().isPresent(),
+                    planner -> planner.applyPeerUrl().orElseThrow()),
             new Row(RepairPlanner::canStart, RepairPlanner::start),
             new Row(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
             new Row(planner -> planner.target.members().isEmpty(), RepairPlanner::findCluster),

@@ -53,7 +53,12 @@ public record Assessment(
      * @param peerSettings those of etcd's next start, if the preflight could read them
      * @param restartable whether the preflight would allow a restart once the member list has those peer URLs
      */
-    public record Host(NodeIdentity node, Optional<LocalMember> config, Optional<RebuildSource> rebuildSource, Optional<PeerSettings> peerSettings, boolean restartable) {}
+    public record Host(
+            NodeIdentity node,
+            Optional<LocalMember> config,
+            Optional<RebuildSource> rebuildSource,
+            Optional<PeerSettings> peerSettings,
+            boolean restartable) {}
 
     public enum Membership {
         LISTED,

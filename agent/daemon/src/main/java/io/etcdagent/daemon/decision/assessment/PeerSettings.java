@@ -12,8 +12,7 @@ import java.util.Optional;
  * @param listening whether {@code --listen-peer-urls} covers one of these URLs
  * @param runningUrls the URLs with which the running etcd was started, or empty if it is down or they are unknown
  */
-public record PeerSettings(
-        SourcedValue<List<URI>> advertisedUrls, boolean listening, Optional<List<URI>> runningUrls) {
+public record PeerSettings(SourcedValue<List<URI>> advertisedUrls, boolean listening, Optional<List<URI>> runningUrls) {
 
     /** Returns whether the running etcd is known to have been started with these URLs. */
     public boolean isApplied() {

@@ -16,8 +16,7 @@ import org.jspecify.annotations.Nullable;
  * @param revision the revision of the source before the bump
  * @param index the last Raft index of the old cluster that the source covered, or 0 if the source came from another
  *     cluster
- * @param sourceClusterId the cluster from which the source came, or null if that is unknown or version 0.1.0 wrote the
- *     record
+ * @param sourceClusterId the cluster from which the source came, or null if that is unknown
  */
 @Json
 public record RebuildRecord(

@@ -53,8 +53,15 @@ final class Assessor {
         Data data = assessor.data();
         Membership membership = assessor.membership(data);
         return new Assessment(
-                new Host(evidence.node(), evidence.localConfig(), context.rebuildSource(), context.preflight().peerSettings(),
-                        context.preflight().excluding(Set.of(Kind.PEER_URL_MISMATCH)).restartBlockers().isEmpty()),
+                new Host(
+                        evidence.node(),
+                        evidence.localConfig(),
+                        context.rebuildSource(),
+                        context.preflight().peerSettings(),
+                        context.preflight()
+                                .excluding(Set.of(Kind.PEER_URL_MISMATCH))
+                                .restartBlockers()
+                                .isEmpty()),
                 evidence.cluster(),
                 context.target(),
                 assessor.member(),

@@ -29,9 +29,8 @@ public final class PeerConnectivityGate {
 
     /** Passes unless a connection fails, or the quorum would depend on a member that keeps losing contact. */
     private static GateResult beforeStop(ClusterView cluster) {
-        Optional<Finding> failure = cluster.findings().stream()
-                .filter(Finding::isOutboundFailure)
-                .findFirst();
+        Optional<Finding> failure =
+                cluster.findings().stream().filter(Finding::isOutboundFailure).findFirst();
         if (failure.isPresent()) {
             return fail(failure.get().describeWithSource(cluster) + " This member might not rejoin after a stop.");
         }

@@ -222,7 +222,10 @@ public final class HostPreflight implements Preflight {
         PeerUrlChange change =
                 PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
         if (change != null && !change.isPossibleAlias()) {
-            return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), List.of(NextStep.manual("If the setting is wrong, revert it"), Steps.SHOW_PEER_URL_UPDATE)));
+            return List.of(new PreflightFinding(
+                    Kind.PEER_URL_MISMATCH,
+                    change.describe(),
+                    List.of(NextStep.manual("If the setting is wrong, revert it"), Steps.SHOW_PEER_URL_UPDATE)));
         }
         List<URI> listedUrls = member.get().peerUrls();
         // Only a change is reported, because NAT or a proxy may explain an existing mismatch.

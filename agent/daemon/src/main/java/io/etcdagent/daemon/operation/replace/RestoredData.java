@@ -39,7 +39,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -82,7 +81,7 @@ public final class RestoredData {
      * @param sourceRevision the revision before the bump
      * @param sourceIndex the last Raft index of the old cluster that the source covers
      * @param revision the initial revision of the new cluster
-     * @param clusterId the ID of the new cluster in hexadecimal, or null if version 0.1.0 wrote the manifest
+     * @param clusterId the ID of the new cluster in hexadecimal
      */
     @Json
     public record RebuildManifest(
@@ -92,7 +91,7 @@ public final class RestoredData {
             long sourceRevision,
             long sourceIndex,
             long revision,
-            @Nullable String clusterId) {}
+            String clusterId) {}
 
     private final Optional<LocalMember> member;
     private final Path backupDirectory;

@@ -65,7 +65,9 @@ final class RepairPlannerTest {
     private static final Host HOST = new Host(
             new NodeIdentity("m1", "1", COMMANDS.unit(), "systemd", COMMANDS),
             Optional.empty(),
-            Optional.of(new RebuildSource(Optional.empty(), 9)), Optional.empty(), true);
+            Optional.of(new RebuildSource(Optional.empty(), 9)),
+            Optional.empty(),
+            true);
 
     private enum Peers {
         HEALTHY,

@@ -65,7 +65,7 @@ final class RolloutAuthorizerTest {
     }
 
     private Rollout start(String id) throws RequestRefusedException {
-        Rollout started = initiator.authorizeStart(RolloutFixture.rollout(id, 0, HOOK));
+        Rollout started = initiator.authorizeStart(RolloutFixture.rollout(id, HOOK));
         initiator.observe(Optional.of(started));
         return started;
     }
@@ -102,13 +102,13 @@ final class RolloutAuthorizerTest {
         host = new RolloutAuthorizer(
                 () -> ClusterKey.read(directory.resolve("missing")), ledger, new FakeTime(() -> 0));
 
-        assertTrue(isAccepted(host.authorizeResume(host.authorizeStart(RolloutFixture.rollout("r2", 0)))));
+        assertTrue(isAccepted(host.authorizeResume(host.authorizeStart(RolloutFixture.rollout("r2")))));
         assertFalse(isAccepted(rollout));
     }
 
     @Test
     void missingMacOrWrongKey_isRejected() throws RequestRefusedException {
-        Rollout unsigned = RolloutFixture.rollout("r1", 0, HOOK);
+        Rollout unsigned = RolloutFixture.rollout("r1", HOOK);
 
         assertFalse(isAccepted(unsigned));
         assertFalse(isAccepted(startAgent("other", new ClusterKey("other key")).authorizeStart(unsigned)));
@@ -196,7 +196,7 @@ final class RolloutAuthorizerTest {
 
         Rollout resumed = initiator.authorizeResume(rollout);
         assertTrue(isAccepted(resumed));
-        host.observe(Optional.of(RolloutFixture.rollout("r1", 0)));
+        host.observe(Optional.of(RolloutFixture.rollout("r1")));
         assertFalse(isAccepted(resumed));
     }
 
@@ -215,7 +215,7 @@ final class RolloutAuthorizerTest {
         String ledger = Files.readString(directory.resolve("host"));
 
         for (int i = 0; i < 200; i++) {
-            Rollout forged = RolloutFixture.rollout("f" + i, 0, HOOK)
+            Rollout forged = RolloutFixture.rollout("f" + i, HOOK)
                     .withAuthorization(new Rollout.Authorization(Long.MAX_VALUE, "00"));
             host.observe(Optional.of(withState(forged, RolloutState.SUCCEEDED)));
         }

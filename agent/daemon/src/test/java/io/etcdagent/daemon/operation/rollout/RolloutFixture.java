@@ -26,17 +26,16 @@ final class RolloutFixture {
 
     private RolloutFixture() {}
 
-    static Rollout rollout(String id, int failureBudget) {
-        return rollout(id, failureBudget, null);
+    static Rollout rollout(String id) {
+        return rollout(id, null);
     }
 
-    static Rollout rollout(String id, int failureBudget, @Nullable String hook) {
+    static Rollout rollout(String id, @Nullable String hook) {
         RolloutView view = RolloutView.builder(id, RolloutKind.RESTART, "uid 0", "2026-11-23T12:00:00Z")
                 .notice(Notice.of("Rolling restart " + id + " is running."))
                 .reason("upgrade")
                 .hook(hook)
                 .settleMillis(2000)
-                .failureBudget(failureBudget)
                 .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))
                 .build();
         return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null, null, null);

@@ -57,8 +57,7 @@ final class RolloutStoreIT {
     }
 
     private Rollout create(String id) throws CoordinationException {
-        return store.create(RolloutFixture.rollout(id, 0), store.pointerRevision())
-                .orElseThrow();
+        return store.create(RolloutFixture.rollout(id), store.pointerRevision()).orElseThrow();
     }
 
     private Optional<Rollout> startStep(Rollout rollout, int second) throws CoordinationException {
@@ -85,7 +84,7 @@ final class RolloutStoreIT {
         long pointerRevision = store.pointerRevision();
         create("r1");
 
-        assertEquals(Optional.empty(), store.create(RolloutFixture.rollout("r2", 0), pointerRevision));
+        assertEquals(Optional.empty(), store.create(RolloutFixture.rollout("r2"), pointerRevision));
 
         assertEquals("r1", current().id());
     }
@@ -111,7 +110,7 @@ final class RolloutStoreIT {
 
         assertEquals(first, store.write(updated));
 
-        Rollout secondRollout = RolloutFixture.rollout("r2", 0);
+        Rollout secondRollout = RolloutFixture.rollout("r2");
         long pointerRevision = store.pointerRevision();
         Optional<Rollout> second = store.create(secondRollout, pointerRevision);
         assertEquals(second, store.create(secondRollout, pointerRevision));

@@ -43,7 +43,7 @@ final class RolloutTest {
 
     private static final Optional<MemberId> NO_LEADER = Optional.empty();
 
-    private final Rollout initial = RolloutFixture.rollout("r1", 0);
+    private final Rollout initial = RolloutFixture.rollout("r1");
 
     private static Rollout withStates(
             Rollout rollout, RolloutMemberState m1, RolloutMemberState m2, RolloutMemberState m3) {
@@ -134,16 +134,6 @@ final class RolloutTest {
                 new RolloutPause(null, "m2 (22) failed. Status of m2.", NOW),
                 paused.view().pause());
         assertSame(paused, paused.conclude("later"), "must not be paused twice");
-    }
-
-    @Test
-    void conclude_failureWithinBudgetOfOlderAgent_pauses() {
-        Rollout oneFailed = withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1);
-        assertEquals("none", nextMember(oneFailed, NO_LEADER));
-
-        Rollout paused = oneFailed.conclude(NOW);
-        assertEquals(RolloutState.PAUSED, paused.view().state());
-        assertEquals(1, paused.view().failureBudget(), "the signature covers the budget");
     }
 
     @Test

@@ -12,9 +12,9 @@ import org.junit.jupiter.api.Test;
 /** Tests {@link Rollouts.Subscribers}. */
 final class RolloutsTest {
 
-    private static final RolloutView INITIAL = RolloutFixture.rollout("r1", 0).view();
+    private static final RolloutView INITIAL = RolloutFixture.rollout("r1").view();
     private static final RolloutView STARTED = RolloutFixture.withMemberState(
-                    RolloutFixture.rollout("r1", 0), RolloutFixture.M1, RolloutMemberState.RUNNING, 1)
+                    RolloutFixture.rollout("r1"), RolloutFixture.M1, RolloutMemberState.RUNNING, 1)
             .view();
 
     private final Rollouts.Subscribers subscribers = new Rollouts.Subscribers();

@@ -31,7 +31,7 @@ final class StallDetectorTest {
     private Instant wallClock = Instant.parse("2026-11-23T14:00:00Z");
     private final StallDetector detector =
             new StallDetector(REBOOT_TIMEOUT, new FakeTime(() -> nanos, () -> wallClock));
-    private Rollout rollout = RolloutFixture.rollout("r1", 0).withRevision(7);
+    private Rollout rollout = RolloutFixture.rollout("r1").withRevision(7);
 
     private void registerAgent(MemberId member) {
         agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", null));
@@ -91,7 +91,7 @@ final class StallDetectorTest {
 
     @Test
     void hostRebooting_usesRebootTimeout() {
-        rollout = RolloutFixture.rollout("r1", 0, "reboot")
+        rollout = RolloutFixture.rollout("r1", "reboot")
                 .withMember(new RolloutMemberView(
                         M1.hex(), "m1", RolloutMemberState.RUNNING, Phase.HOOK, "", null, null, List.of(), null, null));
         registerAgent(M1);

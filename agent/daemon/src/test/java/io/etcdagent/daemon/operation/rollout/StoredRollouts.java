@@ -21,7 +21,7 @@ public final class StoredRollouts {
 
     /** Returns the value of a paused rollout with a hook, a window and a failed member. */
     public static String sample(String id) {
-        Rollout rollout = RolloutFixture.withWindow("Sat 02:00-05:00 UTC", RolloutFixture.rollout(id, 0, "upgrade"));
+        Rollout rollout = RolloutFixture.withWindow("Sat 02:00-05:00 UTC", RolloutFixture.rollout(id, "upgrade"));
         return VersionedJson.write(
                 RolloutFixture.withMemberState(rollout, RolloutFixture.M1, RolloutMemberState.FAILED, 1)
                         .pauseAutomatically(Notice.of("m1 failed."), RolloutFixture.NOW));
