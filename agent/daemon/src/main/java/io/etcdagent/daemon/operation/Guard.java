@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -271,6 +272,9 @@ public final class Guard {
                 .withOverrides(List.of(GateId.NO_ALARM.wireName()));
         try {
             OperationView result = runOperation(request, requestedBy);
+            if (result.state() == OperationState.REFUSED) {
+                return Optional.of(Gate.summary(result.gates()));
+            }
             return result.state() == OperationState.SUCCEEDED
                     ? Optional.empty()
                     : Optional.of(

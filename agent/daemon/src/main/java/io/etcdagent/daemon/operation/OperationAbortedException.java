@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.etcd.coordination.CoordinationException.ContentionException;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -33,6 +34,11 @@ public final class OperationAbortedException extends Exception {
     public static OperationAbortedException refused(String reason, List<GateView> failedGates) {
         return new OperationAbortedException(
                 reason, null, kind -> OperationResult.refused(kind, failedGates).withDetail(reason));
+    }
+
+    /** An operation that has to wait its turn has not failed, whether a gate or etcd has told it so. */
+    static OperationAbortedException refused(ContentionException cause) {
+        return refused(List.of(GateView.fail(cause.gate(), cause.getMessage() + ".")));
     }
 
     public static OperationAbortedException failed(String reason) {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException.ContentionException;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -104,6 +105,8 @@ public final class SafeStop {
         run.enterPhase(Phase.QUEUE, "requesting the restart lock");
         try {
             awaitLock();
+        } catch (ContentionException e) {
+            throw OperationAbortedException.refused(e);
         } catch (CoordinationException e) {
             if (claim != null) {
                 throw OperationAbortedException.failed(e);
@@ -247,6 +250,8 @@ public final class SafeStop {
         run.enterPhase(Phase.RECORD, "writing the disruption record");
         try {
             run.writeRecord(claim().lockKey());
+        } catch (ContentionException e) {
+            throw OperationAbortedException.refused(e);
         } catch (CoordinationException e) {
             throw OperationAbortedException.failed(e);
         }

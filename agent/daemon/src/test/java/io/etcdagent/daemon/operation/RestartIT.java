@@ -136,6 +136,18 @@ final class RestartIT {
         assertAborted(restart(), "was deleted externally");
     }
 
+    @Test
+    void restart_lockLostBeforeRecord_isRefused() throws Exception {
+        callActions.put("write record", () -> new Etcdctl(endpoint).run("del", "--prefix", KEYS.restartLockQueue()));
+
+        OperationView result = restart();
+
+        assertEquals(OperationState.REFUSED, result.state(), result::toString);
+        assertTrue(result.gates().get(0).is(GateId.LOCK_AVAILABLE), result::toString);
+        assertFalse(calls.contains("stop"), calls.toString());
+        assertEquals(Optional.empty(), remainingRecord);
+    }
+
     private void assertAborted(OperationView result, String expectedMessage) {
         assertEquals(OperationState.FAILED, result.state(), result::toString);
         assertTrue(result.message().contains(expectedMessage), result.message());

@@ -9,6 +9,8 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.simulation.SimulatedGuard.State;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.GuardResponse;
@@ -16,11 +18,14 @@ import io.etcdagent.protocol.GuardResponse.Decision;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
@@ -107,6 +112,14 @@ class GuardSimulationTest {
                     .state();
         }
 
+        private List<OperationView> operationsIn(OperationState state) throws Exception {
+            List<OperationView> operations = new ArrayList<>();
+            for (SimulatedHost target : hosts) {
+                operations.addAll(target.call(api -> api.operations().operations()).orElseThrow());
+            }
+            return operations.stream().filter(operation -> operation.state() == state).toList();
+        }
+
         private void assertExempt(SimulatedHost target) {
             long deadline = scheduler.deadlineAfter(MAX_EXEMPT_DELAY);
             assertEquals(Decision.PROCEED, SimulatedGuard.ask(target, new GuardRequest(Job.RESTART, false)));
@@ -152,6 +165,34 @@ class GuardSimulationTest {
 
             cluster.assertConverges();
         });
+    }
+
+    /** Each job finds the lock free, but only one gets the disruption record. An operation may compete for it too. */
+    @ParameterizedTest
+    @EnumSource(names = {"RESTART", "REBOOT"})
+    @Tag("long")
+    void job_losesRaceForRecord_isNoFailure(Job job) {
+        List<GateView> refusals = new CopyOnWriteArrayList<>();
+        Scheduler.runMany(10, scheduler -> {
+            Cluster cluster =
+                    Cluster.withInvariants(scheduler, scheduler.random().nextBoolean() ? 3 : 5);
+            List<SimulatedGuard> jobs = new ArrayList<>();
+            for (SimulatedHost target : cluster.hosts) {
+                scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofMillis(10)), "await the next job");
+                if (target.equals(cluster.peer) && scheduler.random().nextBoolean()) {
+                    target.submit(OperationKind.RESTART);
+                } else {
+                    jobs.add(cluster.submit(target, job));
+                }
+            }
+
+            assertAllEndIn(State.PROCEEDED, jobs);
+
+            cluster.assertConverges();
+            assertEquals(List.of(), cluster.operationsIn(OperationState.FAILED));
+            cluster.operationsIn(OperationState.REFUSED).forEach(operation -> refusals.addAll(operation.gates()));
+        });
+        assertTrue(refusals.stream().anyMatch(gate -> gate.is(GateId.NO_OTHER_DISRUPTION)), "no job lost the race");
     }
 
     /** Kills agents and guards after a random number of steps, while jobs and an operation compete for the lock. */

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.coordination;
 
 import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.protocol.GateId;
 import org.jspecify.annotations.Nullable;
 
 /** Thrown when the agents' shared state in etcd cannot be read or written, or an update conflicts with it. */
@@ -27,6 +28,27 @@ public sealed class CoordinationException extends Exception {
         /** Returns whether a newer agent may have written the value, in which case it must not be discarded. */
         public boolean isPossiblyNewer() {
             return possiblyNewer;
+        }
+    }
+
+    /**
+     * Thrown when it is not the caller's turn: another operation has the disruption record, or the caller's key has left
+     * the lock queue. etcd has answered, and nothing was written.
+     */
+    public static final class ContentionException extends CoordinationException {
+
+        private static final long serialVersionUID = 1;
+
+        private final GateId gate;
+
+        ContentionException(GateId gate, String message) {
+            super(message);
+            this.gate = gate;
+        }
+
+        /** Returns the gate that checks the same condition. */
+        public GateId gate() {
+            return gate;
         }
     }
 

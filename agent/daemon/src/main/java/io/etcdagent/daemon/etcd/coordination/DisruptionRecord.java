@@ -9,6 +9,8 @@ import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException.ContentionException;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -195,7 +197,8 @@ public final class DisruptionRecord {
     /**
      * Atomically creates the record if the lock key still exists and there is no record yet.
      *
-     * @throws CoordinationException if the record was not created, or the outcome is unknown
+     * @throws ContentionException if the record was not created, because one of these conditions does not hold
+     * @throws CoordinationException if the outcome is unknown
      */
     public StoredDisruption create(RestartLock.LockKey lockKey, Disruption disruption) throws CoordinationException {
         Transaction guard = Transaction.begin()
@@ -203,9 +206,9 @@ public final class DisruptionRecord {
                 .ifAbsent(keys.disruption());
         StoredDisruption current = write(guard, disruption, "create")
                 .orElseThrow(() ->
-                        new CoordinationException("Cannot create the disruption record: the restart lock was lost"));
+                        new ContentionException(GateId.LOCK_AVAILABLE, "Cannot create the disruption record: the restart lock was lost"));
         if (!current.isOwnedBy(disruption)) {
-            throw new CoordinationException(
+            throw new ContentionException(GateId.NO_OTHER_DISRUPTION,
                     "Another disruption record exists: " + current.disruption().describe());
         }
         return current;

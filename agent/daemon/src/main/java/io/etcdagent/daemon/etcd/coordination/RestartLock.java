@@ -5,8 +5,10 @@ import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.client.LeaseId;
 import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException.ContentionException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.protocol.GateId;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -309,7 +311,8 @@ public final class RestartLock {
          * Waits until this claim holds the lock.
          *
          * @return true if the lock was acquired, false if the wait was canceled
-         * @throws CoordinationException if the claim's key was lost
+         * @throws ContentionException if the claim's key has left the queue
+         * @throws CoordinationException if the queue cannot be read until the lease may have expired
          */
         public boolean await(WaitHandler handler) throws CoordinationException, InterruptedException {
             listener.onWaiting();
@@ -318,7 +321,7 @@ public final class RestartLock {
                 Optional<LockQueue> queue = readQueue();
                 if (queue.isPresent()) {
                     if (!queue.get().contains(lockKey)) {
-                        throw new CoordinationException(
+                        throw new ContentionException(GateId.LOCK_AVAILABLE,
                                 "The restart lock lease was lost while waiting: it expired or was revoked");
                     }
                     Optional<KeyValue> predecessor = queue.get().predecessor(lockKey);
