@@ -133,7 +133,7 @@ native := packages image etcd-3.5
 
 hosts-jvm: package-jvm image-jvm etcd-3.5
 	$(job) hosts 20 host_tests 600 --runtime jvm
-debian: $(native) etcd-3.6
+debian: $(native) etcd-3.6 promtool
 	$(job) hosts 50 host_tests 300 --all
 kubespray: $(native)
 	$(job) hosts 7 host_tests 300 --etcd 3.5 --layout kubespray
@@ -153,15 +153,15 @@ power-cuts: $(native)
 	$(job) hosts 22 host_tests 600 --suite power_cuts
 large-database: $(native)
 	$(job) hosts 18 host_tests 600 --etcd 3.5 --suite large_database
-guard: $(native)
+guard: $(native) promtool
 	$(job) hosts 40 host_tests 900 --suite guard
-guard-five: $(native)
+guard-five: $(native) promtool
 	$(job) hosts 30 host_tests 1650 --etcd 3.5 --hosts 5 guard_serializes_restarts
 procedures: $(native)
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite procedures
-advice: $(native) etcd-3.6
+advice: $(native) etcd-3.6 promtool
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite advice
-incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-%
+incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
 	$(job) hosts 30 host_tests 450 --etcd $* --suite incidents
 security: $(native)
 	$(job) hosts 10 host_tests 300 --hosts 1 --suite security

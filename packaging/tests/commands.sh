@@ -42,6 +42,7 @@ check_style() {
     maven -ntp -q spotless:check || status=1
     shell_scripts | xargs shellcheck --external-sources || status=1
     shellcheck --shell=sh packaging/packages/rpm/p* || status=1
+    check_alert_coverage || status=1
     check_unique_functions && return "$status"
 }
 
@@ -55,6 +56,14 @@ check_unique_functions() {
     local duplicates
     duplicates=$(grep -ohE '^[a-z0-9_]+\(\)' packaging/setup.sh packaging/tests/hosts/*.sh | grep -vxE '(main|usage)\(\)' | sort | uniq -d)
     [ -z "$duplicates" ] || die "defined more than once in the host tests: ${duplicates//$'\n'/ }"
+}
+
+# Every alert must fire in a host scenario, except for these warnings, which no short incident causes.
+check_alert_coverage() {
+    local exempt='AgentHealthStale|AgentMeasurementsStale|MemberRaftLag|FragmentationHigh|LockHeldTooLong|LockWaitTooLong' untested
+    untested=$(sed -n 's/^ *- alert: //p' packaging/packages/prometheus/etcd-agent.rules.yml | grep -vxE "Etcd($exempt)" |
+        grep -vxFf <(grep -ohE 'alerts_fire( Etcd\w+)+' packaging/tests/hosts/*.sh | tr ' ' '\n'))
+    [ -z "$untested" ] || { log "no host scenario expects these alerts with alerts_fire: ${untested//$'\n'/ }" && return 1; }
 }
 
 # Only errors fail this job. The compression tags are suppressed, because test packages are built uncompressed.

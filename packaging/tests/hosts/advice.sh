@@ -73,6 +73,16 @@ scenario_advice_rollback_with_restarts_outside_unit() {
     run_printed_step "$name" && assert hashes_are_equal
 }
 
+# The alert must clear because the member was replaced, and not because an agent cannot be scraped.
+scenario_advice_prometheus_alerts_on_rollback() {
+    local name all_clear='count(etcd_agent_node_verdict{verdict="healthy"} == 1) == 3 unless on () ALERTS{severity="critical"}'
+    name=$(first_follower)
+    expected_down=("$name")
+    assert for_each_host allow_prometheus && assert start_prometheus && prometheus_finds "$all_clear" && assert roll_back "$name" &&
+        prometheus_finds "ALERTS{alertname='EtcdMemberRolledBack',alertstate='firing',member='$name'}" &&
+        assert exits_with 0 ctl "$name" recover --yes && prometheus_finds "$all_clear" && assert for_each_host restart_agent_with
+}
+
 # The agent's own mark was rolled back too, so etcd's panic is the only evidence.
 scenario_advice_rollback_survives_edit_of_settings() {
     local name
@@ -87,7 +97,8 @@ scenario_advice_rollback_survives_edit_of_settings() {
 
 # The operator finds that host3 differs. Nothing but its database file remembers that once the alarm is disarmed.
 scenario_advice_corrupt_member_is_not_started() {
-    assert make_leader host1 && assert set_alarm ACTIVATE CORRUPT && assert await 60 prints_step hashkv host3 health &&
+    assert make_leader host1 && assert set_alarm ACTIVATE CORRUPT && alerts_fire EtcdAlarm &&
+        assert await 60 prints_step hashkv host3 health &&
         run_printed_step host3 hashkv && assert prints_step differs host3 health && run_printed_step host3 differs &&
         assert prints_step 'alarm disarm' host1 health && run_printed_step host1 'alarm disarm' || return 1
     assert prints_no_start host3 diagnose && assert output_contains suspected-corrupt && consent=host3 run_printed_step host3 &&
@@ -206,7 +217,7 @@ scenario_advice_first_boot_with_defaults() {
             systemctl restart etcd; systemctl start etcd-agent' || return 1
     done
     # The step alone does not show that the agent has found the other clusters, for which it scans every five seconds.
-    assert await 60 health_mentions host1 'with its defaults' &&
+    assert await 60 health_mentions host1 'with its defaults' && alerts_fire EtcdSplitBrain &&
         assert await 60 prints_step 'etcdctl member update' host1 health && assert output_contains 'with its defaults' &&
         run_printed_step host1 || return 1
     # The test's clients have written to each of the clusters.

@@ -16,7 +16,9 @@ scenario_guard_serializes_restarts() {
     log "    longest write stall of each round, in ms: $(printf '%s\n' "${stalls[@]}" | sort -n | xargs)"
     # The second job is queued while the agent verifies the first restart.
     expected_down=("${cluster_hosts[@]}")
-    assert for_each_host restart_etcd_twice
+    assert for_each_host restart_etcd_twice || return 1
+    # Many of the jobs have lost the race for the disruption record, which is not a failure.
+    assert await_idle_cluster && alerts_fire
 }
 
 # An agent that has started without its TLS files can query no member, which does not mean that they are down.

@@ -1,7 +1,50 @@
 # shellcheck shell=bash
-# Host scenarios in which a member is sick, and health on another host must name the cause within a minute. Sourced after
-# advice.sh. Needs three hosts. The comments name public reports of each incident.
+# Host scenarios in which a member is sick, and health on another host must name the cause within a minute, or in which
+# alerts must fire. Sourced after advice.sh. Needs three hosts. The comments name public reports of each incident.
 # shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+# Each loss has one alert, which replaces the previous one.
+scenario_incident_hosts_lost_in_turn() {
+    alerts_fire && assert on_host host3 systemctl stop etcd-agent && alerts_fire EtcdAgentDown &&
+        host_crash host3 && alerts_fire EtcdMemberUnhealthy && host_crash host2 && alerts_fire EtcdNoQuorum &&
+        host_crash host1 && alerts_fire EtcdClusterUnreachable && assert cluster_boot && ends_incident
+}
+
+scenario_incident_maintenance_forgotten() {
+    assert exits_with 0 ctl host3 stop && lasting_minutes=245 alerts_fire EtcdClusterDegraded EtcdMaintenanceTooLong &&
+        assert exits_with 0 ctl host3 start --settle 0 && ends_incident
+}
+
+# The quota is an absolute size, so it is set above what the earlier scenarios have written.
+scenario_incident_database_fills_up() {
+    local quota
+    quota=$(($(status_field host1 dbSize) + 40000000))
+    append_setting "ETCD_QUOTA_BACKEND_BYTES=$quota" host1 && alerts_fire EtcdCheckWarning && assert exits_with 0 ctl host1 restart --settle 0 &&
+        assert grow_database $((quota * 81 / 100)) && alerts_fire EtcdQuotaUsageHigh &&
+        assert grow_database $((quota * 951 / 1000)) && alerts_fire EtcdQuotaUsageCritical &&
+        assert await 60 exceed_quota && alerts_fire EtcdDatabaseFull || return 1
+    remove_setting ETCD_QUOTA_BACKEND_BYTES host1 && assert on_host host1 systemctl restart etcd &&
+        assert etcdctl_with_long_timeout host1 alarm disarm >/dev/null && ends_incident
+}
+
+scenario_incident_certificate_not_renewed() {
+    assert reissue_certificate host3 14 && alerts_fire EtcdCertificateExpiring &&
+        assert reissue_certificate host3 3 && alerts_fire EtcdCertificateExpiryImminent && assert reissue_certificate host3 30 && ends_incident
+}
+
+# The agent's clock jumps ahead, so that the only backup is an hour old.
+scenario_incident_backups_fail() {
+    assert exits_with 0 ctl host3 backup now && assert on_host host3 touch /run/clock-jump &&
+        assert cc -shared -fPIC -O2 -o "$(host_root host3)/usr/local/lib/clock_jump.so" "$lib_directory/clock_jump.c" &&
+        assert restart_agent_with host3 Environment=LD_PRELOAD=/usr/local/lib/clock_jump.so \
+            'Environment=ETCD_AGENT_BACKUP_INTERVAL=10m ETCD_AGENT_BACKUP_DIR=/tmp/backups' &&
+        alerts_fire EtcdBackupFailing EtcdBackupTooOld && assert on_host host3 rm /run/clock-jump && assert restart_agent_with host3 && ends_incident
+}
+
+scenario_incident_rollout_of_newer_agent() {
+    assert etcdctl_with_long_timeout host1 put /etcd-agent/rollouts/current '{"version":99}' >/dev/null && alerts_fire EtcdRolloutUnsupported &&
+        assert etcdctl_with_long_timeout host1 del /etcd-agent/rollouts/current >/dev/null && ends_incident
+}
 
 # etcd-io/etcd#8377, #12213. The established connections survive.
 scenario_incident_firewall() {
@@ -19,7 +62,8 @@ scenario_incident_firewall() {
 scenario_incident_outbound_firewall() {
     assert in_network_of host3 nft 'add table inet test; add chain inet test out { type filter hook output priority 0; }
             add rule inet test out tcp dport 2380 tcp flags & (syn|ack) == syn drop' &&
-        names_cause host1 'from host3 to port 2380 of host1, host2.*reported by host3' && assert flush_firewall host3 && ends_incident
+        names_cause host1 'from host3 to port 2380 of host1, host2.*reported by host3' && alerts_fire EtcdMemberSick &&
+        assert flush_firewall host3 && ends_incident
 }
 
 # etcd-io/etcd#15949, kubernetes-sigs/kubespray#2156
@@ -53,7 +97,7 @@ scenario_incident_slow_then_hung_disk() {
 
 scenario_incident_rolled_back_disk() {
     assert make_leader host1 && assert roll_back host3 && names_cause host1 'host3 is down because its data was rolled back' &&
-        run_printed_step host1 && assert output_contains 'has replaced' && ends_incident
+        alerts_fire EtcdMemberRolledBack && run_printed_step host1 && assert output_contains 'has replaced' && ends_incident && alerts_fire
 }
 
 # etcd-io/etcd#4637, kubernetes-sigs/kubespray#980
@@ -94,7 +138,7 @@ scenario_incident_proxy_variable() {
 scenario_incident_memory_limit_and_kills() {
     assert on_host host3 systemctl set-property --runtime etcd MemoryHigh="$(heap_bytes host3)" &&
         assert on_host host3 systemctl restart etcd-agent && names_cause host1 'Warning: etcd on host3 uses .* of its memory limit' &&
-        assert on_host host3 systemctl set-property --runtime etcd MemoryHigh=infinity || return 1
+        alerts_fire EtcdMemberAtRisk && assert on_host host3 systemctl set-property --runtime etcd MemoryHigh=infinity || return 1
     assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'Warning: etcd on host3 has recently exited: killed by a signal' &&
         assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'etcd on host3 has exited 2 times' &&
         run_printed_step host1 journalctl && assert output_contains status=9/KILL &&
@@ -147,6 +191,7 @@ scenario_incident_restart_breaks_peer_port() {
     append_setting ETCD_LISTEN_PEER_URLS=https://127.0.0.1:2380 host3 &&
         assert exits_with 1 ctl host3 restart --settle 0 --override preflight --reason test && assert output_contains peer-connectivity &&
         names_cause host1 'port 2380 of host3 are refused' && assert exits_with 3 ctl host1 restart &&
+        alerts_fire EtcdOperationFailed EtcdOperationIncomplete EtcdDisruptionTooLong EtcdClusterDegraded &&
         sed -i '$d' "$(host_root host3)$(settings_file)" && assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
 }
 
@@ -198,6 +243,19 @@ flush_firewall() { in_network_of "$1" nft flush ruleset; }
 copy_certificate() {
     local suffix
     for suffix in .pem -key.pem; do cat "$ca_directory/member-$1$suffix" >"$(host_root "$2")/etc/ssl/etcd/ssl/member-$2$suffix" || return 1; done
+}
+
+# reissue_certificate HOST DAYS
+reissue_certificate() {
+    sign_certificate "member-$1" "DNS:$1,DNS:localhost,IP:$(host_address "$1"),IP:127.0.0.1" "$2" && copy_certificate "$1" "$1"
+}
+
+# grow_database BYTES: writes until the database of host1 has that size. The last steps are small, so as not to overshoot.
+grow_database() {
+    local missing
+    while missing=$(($1 - $(status_field host1 dbSize))) && [ "$missing" -gt 0 ]; do
+        printf "%$((missing > 3000000 ? 1000000 : 200000))s" x | etcdctl_with_long_timeout host1 put /filler/large >/dev/null || return 1
+    done
 }
 
 # Prints the PID of the host's etcd, as seen from outside the hosts.

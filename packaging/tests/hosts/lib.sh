@@ -13,6 +13,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/cluster.sh"
 # shellcheck source=packaging/tests/hosts/agents.sh
 . "$lib_directory/agents.sh"
+# shellcheck source=packaging/tests/hosts/alerts.sh
+. "$lib_directory/alerts.sh"
 # shellcheck source=packaging/tests/hosts/recovery.sh
 . "$lib_directory/recovery.sh"
 # shellcheck source=packaging/tests/hosts/scenarios.sh

@@ -13,6 +13,7 @@ scenario_rollout_pauses_on_start_failure() {
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
         assert output_contains unit-active && assert output_contains settings-rejected && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused || return 1
+    alerts_fire EtcdNodeUnavailable || return 1
     # The rollout is stored in etcd, so it omits log excerpts. Only the member's local agent shows them.
     assert exits_with 1 ctl "$follower" diagnose && assert output_contains banana || return 1
     # The agent keeps retrying, so fixing the cause is enough.
@@ -310,6 +311,7 @@ scenario_rollout_waits_for_maintenance_window() {
     window=$(on_host host1 sh -c 'date -d "+2 hours" +%H:%M; date -d "+3 hours" +%H:%M' | paste -sd-)
     assert exits_with 0 ctl host1 rolling-restart -y --detach --window "$window" --reason 'maintenance window test' &&
         assert await 60 rollout_waits_for_window host1 && assert exits_with 0 ctl host1 rollout && assert output_contains 'which opens at' &&
+        assert exits_with 0 ctl host1 rollout pause && alerts_fire EtcdRolloutPaused &&
         assert exits_with 0 ctl host1 rollout abort
 }
 

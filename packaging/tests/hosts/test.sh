@@ -114,7 +114,7 @@ remaining_seconds() {
 # run_and_verify SCENARIO: runs the scenario and checks the invariants that apply to all scenarios.
 run_and_verify() {
     local expected_down=() other_cluster_id='' final_check=cluster_is_idle status=0
-    collect_report || return 1
+    collect_report && scrape_agents >"$hosts_work/initial.scrape" || return 1
     "scenario_$1" && { await 120 "$final_check" || fail "the cluster did not become healthy and idle: $output"; } || status=1
     verify_report "${expected_down[@]}" && [ "$status" = 0 ]
 }

@@ -1,79 +1,11 @@
-# Every alert has at least one firing and one non-firing case, checked against the ALERTS series.
+# The host scenarios test the rules with scrapes of real incidents; see packaging/tests/hosts/alerts.sh. Series are written
+# by hand only for what such a scrape cannot show. Each section says why.
 rule_files: [../../../packages/prometheus/etcd-agent.rules.yml]
 evaluation_interval: 1m
 # Without this list, promtool evaluates the groups in random order. Symptoms come before their causes, as the worst case.
 group_eval_order: [etcd-operations, etcd-backups, etcd-space, etcd-agent, etcd-cluster]
 tests:
-  - name: 'EtcdAgentDown: scrapes fail for longer than an agent restart takes'
-    interval: 1m
-    input_series:
-      - series: 'up{job="etcd-agent",instance="n1"}'
-        values: '0x300'
-      - series: 'up{job="etcd-agent",instance="n2"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdClusterUnreachable: no targets'
-    interval: 1m
-    input_series:
-      - series: 'up{job="other",instance="n1"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing",job="etcd-agent",severity="critical"}'
-            value: 1
-  - name: 'EtcdClusterUnreachable: all targets are down and their cluster is unknown'
-    interval: 1m
-    input_series:
-      - series: 'up{job="etcd-agent",instance="n1"}'
-        values: '0x300'
-      - series: 'up{job="etcd-agent",instance="n2"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
-        eval_time: 3m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing",job="etcd-agent",severity="critical"}'
-            value: 1
-  - name: 'EtcdClusterUnreachable: all agents restart at once'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x3 stale 1x300'
-      - series: 'up{job="etcd-agent",instance="n1"}'
-        values: '1x3 0 1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples: []
-  - name: 'EtcdClusterUnreachable: the hosts were removed from the configuration'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x3 stale'
-      - series: 'up{job="etcd-agent",instance="n1"}'
-        values: '1x3 0x5 stale'
-      - series: 'up{job="etcd-agent",instance="n2"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
-        eval_time: 12m
-        exp_samples: []
-  - name: 'EtcdAgentDown: agent restart'
-    interval: 1m
-    input_series:
-      - series: 'up{job="etcd-agent",instance="n1"}'
-        values: '1x3 0x2 1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing"}'
-        eval_time: 8m
-        exp_samples: []
+  # Warnings that no short incident causes: they need a stuck thread, an hour of waiting, or a large database or load.
   - name: 'EtcdAgentHealthStale: health check is stuck'
     interval: 1m
     input_series:
@@ -131,251 +63,6 @@ tests:
       - expr: 'ALERTS{alertname="EtcdAgentMeasurementsStale",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdOperationIncomplete: member has not recovered'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="unhealthy"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing"}'
-        eval_time: 16m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing",instance="n1",job="etcd-agent",state="unhealthy",severity="warning"}'
-            value: 1
-  - name: 'EtcdOperationIncomplete: short cleanup and maintenance stop'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="cleanup"}'
-        values: '1x10 0x300'
-      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="maintenance"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdRolloutUnsupported: one agent is outdated'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_rollout_unsupported{job="etcd-agent",instance="n1"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdRolloutUnsupported",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdRolloutUnsupported",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdRolloutUnsupported: all agents are up to date'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_rollout_unsupported{job="etcd-agent",instance="n1"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdRolloutUnsupported",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdNoQuorum: one of two agents reports no quorum'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
-        values: '1x300'
-      - series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}'
-        values: '1x300'
-      - series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n2",verdict="unavailable"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdNoQuorum",alertstate="firing"}'
-        eval_time: 2m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdNoQuorum",alertstate="firing",cluster_id="c1",severity="critical"}'
-            value: 1
-  - name: 'EtcdNoQuorum: all agents report a quorum'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
-        values: '1x300'
-      - series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}'
-        values: '0x300'
-      - series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n2",verdict="unavailable"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdNoQuorum",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdMemberSick: the disk stays slow'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="slow-disk",impact="degraded"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberSick",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdMemberSick",alertstate="firing",member="etcd-2",member_id="2b",finding="slow-disk",severity="warning"}'
-            value: 1
-  - name: 'EtcdMemberSick: the finding is a warning'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="memory-limit",impact="warning"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberSick",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples: []
-  - name: 'EtcdMemberAtRisk: memory is short'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="memory-limit",impact="warning"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberAtRisk",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdMemberAtRisk",alertstate="firing",member="etcd-2",member_id="2b",finding="memory-limit",severity="warning"}'
-            value: 1
-  - name: 'EtcdMemberAtRisk: the warning has its own alert'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_finding{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",finding="disk-free",impact="warning"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberAtRisk",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples: []
-  - name: 'EtcdClusterDegraded: degraded for longer than a restart takes'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
-        values: '1x300'
-      - series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="degraded"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdClusterDegraded",alertstate="firing"}'
-        eval_time: 16m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdClusterDegraded",alertstate="firing",cluster_id="c1",severity="warning"}'
-            value: 1
-  - name: 'EtcdClusterDegraded: degraded during a restart'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
-        values: '1x300'
-      - series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="degraded"}'
-        values: '0x2 1x5 0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdClusterDegraded",alertstate="firing"}'
-        eval_time: 20m
-        exp_samples: []
-  - name: 'EtcdNodeUnavailable: member is down'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}'
-        values: '1x300'
-      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="maintenance"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdNodeUnavailable",alertstate="firing"}'
-        eval_time: 6m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdNodeUnavailable",alertstate="firing",instance="n1",job="etcd-agent",verdict="unavailable",severity="warning"}'
-            value: 1
-  - name: 'EtcdNodeUnavailable: member is stopped for maintenance'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}'
-        values: '1x300'
-      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="maintenance"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdNodeUnavailable",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdMemberUnhealthy: one of two agents reports it'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}'
-        values: '0x300'
-      - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",verdict="healthy"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberUnhealthy",alertstate="firing"}'
-        eval_time: 4m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdMemberUnhealthy",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
-            value: 1
-  - name: 'EtcdMemberUnhealthy: member is under maintenance'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}'
-        values: '0x300'
-      - series: 'etcd_agent_disruption{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="restart",phase="stop"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberUnhealthy",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdMemberUnhealthy: all members are healthy'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}'
-        values: '1x300'
-      - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="unreachable"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberUnhealthy",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdMemberRolledBack: fires immediately, once for all agents'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_rolled_back{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
-        values: '1x300'
-      - series: 'etcd_agent_member_rolled_back{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberRolledBack",alertstate="firing"}'
-        eval_time: 1m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdMemberRolledBack",alertstate="firing",member="etcd-3",member_id="3c",severity="critical"}'
-            value: 1
-  - name: 'EtcdMemberRolledBack: no rollback'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_member_rolled_back{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberRolledBack",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdSplitBrain: both clusters are serving'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="critical"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdSplitBrain",alertstate="firing"}'
-        eval_time: 3m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdSplitBrain",alertstate="firing",check="other-cluster",instance="n1",job="etcd-agent",severity="critical",state="critical"}'
-            value: 1
-  - name: 'EtcdSplitBrain: member without a quorum has not joined the rebuilt cluster'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="critical"}'
-        values: '0x300'
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="warning"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdSplitBrain",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
   - name: 'EtcdMemberRaftLag: persistent lag'
     interval: 1m
     input_series:
@@ -398,168 +85,6 @@ tests:
         values: '1x300'
     promql_expr_test:
       - expr: 'ALERTS{alertname="EtcdMemberRaftLag",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdDatabaseFull: active alarm'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdDatabaseFull",alertstate="firing"}'
-        eval_time: 2m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdDatabaseFull",alertstate="firing",cluster_id="c1",severity="critical"}'
-            value: 1
-  - name: 'EtcdDatabaseFull: cleared alarm'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
-        values: '1x5 stale'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdDatabaseFull",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdAlarm: active alarm'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="CORRUPT"}'
-        values: '1x300'
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",alarm="CORRUPT"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAlarm",alertstate="firing"}'
-        eval_time: 2m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdAlarm",alertstate="firing",alarm="CORRUPT",member="etcd-3",member_id="3c",severity="critical"}'
-            value: 1
-  - name: 'EtcdAlarm: cleared alarm'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="CORRUPT"}'
-        values: '1x5 stale'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAlarm",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdCheckWarning: disk fills up'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="warning"}'
-        values: '1x300'
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="critical"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
-        eval_time: 11m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="disk-free",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdCheckWarning: state changes between warning and critical'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="warning"}'
-        values: '1x5 0x300'
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="critical"}'
-        values: '0x5 1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
-        eval_time: 11m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="disk-free",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdCheckWarning: check with a dedicated alert, or unknown state'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="quota-usage",state="warning"}'
-        values: '1x300'
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="unknown"}'
-        values: '1x300'
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="warning"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdQuotaUsageHigh: local member is above 80%'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_quota_bytes{job="etcd-agent",instance="n1"}'
-        values: '1000x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
-        values: '801x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
-        values: '990x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
-        eval_time: 11m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing",cluster_id="c1",severity="warning"}'
-            value: 1
-  - name: 'EtcdQuotaUsageHigh: below the threshold'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_quota_bytes{job="etcd-agent",instance="n1"}'
-        values: '1000x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
-        values: '800x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
-        values: '990x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdQuotaUsageHigh: no quota'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_quota_bytes{job="etcd-agent",instance="n1"}'
-        values: '0x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
-        values: '801x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdQuotaUsageCritical: local member is above 95%'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_quota_bytes{job="etcd-agent",instance="n1"}'
-        values: '1000x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
-        values: '951x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
-        values: '990x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing"}'
-        eval_time: 2m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing",cluster_id="c1",severity="critical"}'
-            value: 1
-  - name: 'EtcdQuotaUsageCritical: below the threshold'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_quota_bytes{job="etcd-agent",instance="n1"}'
-        values: '1000x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
-        values: '950x300'
-      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
-        values: '990x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
   - name: 'EtcdFragmentationHigh: large, fragmented database'
@@ -616,190 +141,6 @@ tests:
       - expr: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing"}'
         eval_time: 50m
         exp_samples: []
-  - name: 'EtcdCertificateExpiring: expires within three weeks'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
-        values: '1731600x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing"}'
-        eval_time: 11m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdCertificateExpiring: expires in a month'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
-        values: '2595600x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdCertificateExpiryImminent: expires within a week'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
-        values: '522000x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
-        eval_time: 11m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",severity="critical"}'
-            value: 1
-  - name: 'EtcdCertificateExpiryImminent: already expired'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
-        values: '-86400x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
-        eval_time: 11m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",severity="critical"}'
-            value: 1
-  - name: 'EtcdCertificateExpiryImminent: expires in three weeks'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
-        values: '1731600x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
-        eval_time: 30m
-        exp_samples: []
-  - name: 'EtcdCheckWarning: fsyncs are slow'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="fsync-latency",state="warning"}'
-        values: '1x60'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
-        eval_time: 20m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="fsync-latency",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdCheckWarning: commits are slow'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="commit-latency",state="warning"}'
-        values: '1x60'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
-        eval_time: 20m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="commit-latency",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdCheckWarning: fsyncs are fast'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="fsync-latency",state="warning"}'
-        values: '0x60'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
-        eval_time: 20m
-        exp_samples: []
-  - name: 'EtcdOperationFailed: first failure since the agent started'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_operations_total{job="etcd-agent",instance="n1",kind="restart",outcome="failed"}'
-        values: '0x5 1x60'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdOperationFailed",alertstate="firing"}'
-        eval_time: 8m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdOperationFailed",alertstate="firing",instance="n1",job="etcd-agent",kind="restart",severity="warning"}'
-            value: 1
-  - name: 'EtcdOperationFailed: old failure and recent refusal'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_operations_total{job="etcd-agent",instance="n1",kind="restart",outcome="failed"}'
-        values: '0x5 1x120'
-      - series: 'etcd_agent_operations_total{job="etcd-agent",instance="n1",kind="restart",outcome="refused"}'
-        values: '0+1x120'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdOperationFailed",alertstate="firing"}'
-        eval_time: 65m
-        exp_samples: []
-  - name: 'EtcdRolloutPaused: paused for 30 minutes, fires once for all agents'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
-        values: '1x300'
-      - series: 'etcd_agent_rollout_state{job="etcd-agent",instance="n1",state="paused"}'
-        values: '1x300'
-      - series: 'etcd_agent_rollout_state{job="etcd-agent",instance="n2",state="paused"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdRolloutPaused",alertstate="firing"}'
-        eval_time: 31m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdRolloutPaused",alertstate="firing",cluster_id="c1",severity="warning"}'
-            value: 1
-  - name: 'EtcdRolloutPaused: rollout is running'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
-        values: '1x300'
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
-        values: '1x300'
-      - series: 'etcd_agent_rollout_state{job="etcd-agent",instance="n1",state="paused"}'
-        values: '1x20 0x300'
-      - series: 'etcd_agent_rollout_state{job="etcd-agent",instance="n1",state="running"}'
-        values: '0x20 1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdRolloutPaused",alertstate="firing"}'
-        eval_time: 19m
-        exp_samples: []
-  - name: 'EtcdMaintenanceTooLong: stopped for more than four hours'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="stop"}'
-        values: '0x300'
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",kind="stop"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMaintenanceTooLong",alertstate="firing"}'
-        eval_time: 241m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdMaintenanceTooLong",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
-            value: 1
-  - name: 'EtcdMaintenanceTooLong: stopped for less than four hours, or restarting'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="stop"}'
-        values: '3600x300'
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",kind="restart"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMaintenanceTooLong",alertstate="firing"}'
-        eval_time: 299m
-        exp_samples: []
-  - name: 'EtcdDisruptionTooLong: stuck restart'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="restart"}'
-        values: '0x300'
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",kind="restart"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdDisruptionTooLong",alertstate="firing"}'
-        eval_time: 31m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdDisruptionTooLong",alertstate="firing",kind="restart",member="etcd-3",member_id="3c",severity="warning"}'
-            value: 1
-  - name: 'EtcdDisruptionTooLong: slow restart, or maintenance stop'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="restart"}'
-        values: '1800x300'
-      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",kind="stop"}'
-        values: '0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdDisruptionTooLong",alertstate="firing"}'
-        eval_time: 59m
-        exp_samples: []
   - name: 'EtcdLockHeldTooLong: stuck operation'
     interval: 1m
     input_series:
@@ -840,7 +181,292 @@ tests:
       - expr: 'ALERTS{alertname="EtcdLockWaitTooLong",alertstate="firing"}'
         eval_time: 40m
         exp_samples: []
-  # Checks the rendered annotations, with one alert for each value format.
+  # Timing: conditions that end, flap or change before an alert is due.
+  - name: 'EtcdAgentDown: agent restart'
+    interval: 1m
+    input_series:
+      - series: 'up{job="etcd-agent",instance="n1"}'
+        values: '1x3 0x2 1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing"}'
+        eval_time: 8m
+        exp_samples: []
+  - name: 'EtcdClusterUnreachable: all agents restart at once'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x3 stale 1x300'
+      - series: 'up{job="etcd-agent",instance="n1"}'
+        values: '1x3 0 1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
+        eval_time: 6m
+        exp_samples: []
+  - name: 'EtcdClusterDegraded: degraded during a restart'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
+        values: '1x300'
+      - series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="degraded"}'
+        values: '0x2 1x5 0x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterDegraded",alertstate="firing"}'
+        eval_time: 20m
+        exp_samples: []
+  - name: 'EtcdOperationIncomplete: short cleanup and maintenance stop'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="cleanup"}'
+        values: '1x10 0x300'
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="maintenance"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: []
+  - name: 'EtcdCheckWarning: state changes between warning and critical'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="warning"}'
+        values: '1x5 0x300'
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="critical"}'
+        values: '0x5 1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
+        eval_time: 11m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="disk-free",instance="n1",job="etcd-agent",severity="warning"}'
+            value: 1
+  - name: 'EtcdOperationFailed: old failure and recent refusal'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_operations_total{job="etcd-agent",instance="n1",kind="restart",outcome="failed"}'
+        values: '0x5 1x120'
+      - series: 'etcd_agent_operations_total{job="etcd-agent",instance="n1",kind="restart",outcome="refused"}'
+        values: '0+1x120'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdOperationFailed",alertstate="firing"}'
+        eval_time: 65m
+        exp_samples: []
+  - name: 'EtcdRolloutPaused: rollout is running'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}'
+        values: '1x300'
+      - series: 'etcd_agent_rollout_state{job="etcd-agent",instance="n1",state="paused"}'
+        values: '1x20 0x300'
+      - series: 'etcd_agent_rollout_state{job="etcd-agent",instance="n1",state="running"}'
+        values: '0x20 1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdRolloutPaused",alertstate="firing"}'
+        eval_time: 19m
+        exp_samples: []
+  - name: 'EtcdMaintenanceTooLong: stopped for less than four hours, or restarting'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="stop"}'
+        values: '3600x300'
+      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",kind="restart"}'
+        values: '0x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdMaintenanceTooLong",alertstate="firing"}'
+        eval_time: 299m
+        exp_samples: []
+  - name: 'EtcdDisruptionTooLong: slow restart, or maintenance stop'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="restart"}'
+        values: '1800x300'
+      - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",kind="stop"}'
+        values: '0x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdDisruptionTooLong",alertstate="firing"}'
+        eval_time: 59m
+        exp_samples: []
+  - name: 'EtcdBackupTooOld: one backup per interval'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c",member="etcd-1",member_id="1"}'
+        values: '1x300'
+      - series: 'etcd_agent_backup_interval_seconds{job="etcd-agent",instance="n1"}'
+        values: '3600x300'
+      - series: 'etcd_agent_backup_age_seconds{job="etcd-agent",instance="n1"}'
+        values: '0+60x60 0+60x60 0+60x60'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdBackupTooOld",alertstate="firing"}'
+        eval_time: 150m
+        exp_samples: []
+  - name: 'EtcdBackupFailing: retry succeeds'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_backup_failing{job="etcd-agent",instance="n1"}'
+        values: '1x10 0x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdBackupFailing",alertstate="firing"}'
+        eval_time: 45m
+        exp_samples: []
+  - name: The quorum is lost too briefly for its alert, again and again
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd-agent",instance="n1"}', values: '1x95' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}', values: '1x95' }
+      - { series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}', values: '0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0x70' }
+      - { series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}', values: '1x4 0x18 1x70' }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (last_over_time(ALERTS{alertstate="firing"}[90m]))'
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="EtcdMemberUnhealthy",severity="warning"}', value: 1 }
+  - name: A member is still down when the quorum returns
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd-agent",instance="n1"}', values: '1x95' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}', values: '1x95' }
+      - { series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}', values: '0x4 1x20 0x70' }
+      - { series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}', values: '1x4 0x90' }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="EtcdMemberUnhealthy",severity="warning"}', value: 1 }
+  # Thresholds: values just on the harmless side.
+  - name: 'EtcdQuotaUsageHigh: below the threshold'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
+      - series: 'etcd_agent_quota_bytes{job="etcd-agent",instance="n1"}'
+        values: '1000x300'
+      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
+        values: '800x300'
+      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
+        values: '990x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: []
+  - name: 'EtcdQuotaUsageCritical: below the threshold'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
+      - series: 'etcd_agent_quota_bytes{job="etcd-agent",instance="n1"}'
+        values: '1000x300'
+      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
+        values: '950x300'
+      - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
+        values: '990x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: []
+  - name: 'EtcdCertificateExpiring: expires in a month'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
+        values: '2595600x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: []
+  - name: 'EtcdCertificateExpiryImminent: expires in three weeks'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
+        values: '1731600x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: []
+  - name: 'EtcdSplitBrain: member without a quorum has not joined the rebuilt cluster'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="critical"}'
+        values: '0x300'
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="warning"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdSplitBrain",alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: []
+  # The targets of the Prometheus server: none, removed, never seen, or in two clusters.
+  - name: 'EtcdClusterUnreachable: no targets'
+    interval: 1m
+    input_series:
+      - series: 'up{job="other",instance="n1"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing",job="etcd-agent",severity="critical"}'
+            value: 1
+  - name: 'EtcdClusterUnreachable: all targets are down and their cluster is unknown'
+    interval: 1m
+    input_series:
+      - series: 'up{job="etcd-agent",instance="n1"}'
+        values: '0x300'
+      - series: 'up{job="etcd-agent",instance="n2"}'
+        values: '0x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing",job="etcd-agent",severity="critical"}'
+            value: 1
+  - name: 'EtcdClusterUnreachable: the hosts were removed from the configuration'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x3 stale'
+      - series: 'up{job="etcd-agent",instance="n1"}'
+        values: '1x3 0x5 stale'
+      - series: 'up{job="etcd-agent",instance="n2"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
+        eval_time: 12m
+        exp_samples: []
+  - name: All hosts of one of two clusters are lost
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd-agent",instance="n1"}', values: '1x4 0x90' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}', values: '1x4 stale' }
+      - { series: 'up{job="etcd-agent",instance="n2"}', values: '1x4 0x90' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n2",cluster_id="c1",member="etcd-2",member_id="2b"}', values: '1x4 stale' }
+      - { series: 'up{job="etcd-agent",instance="n3"}', values: '1x4 0x90' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n3",cluster_id="c1",member="etcd-3",member_id="3c"}', values: '1x4 stale' }
+      - { series: 'up{job="etcd-agent",instance="n4"}', values: '1x95' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n4",cluster_id="c2",member="etcd-4",member_id="4d"}', values: '1x95' }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (last_over_time(ALERTS{alertstate="firing"}[90m]))'
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="EtcdClusterUnreachable",severity="critical"}', value: 1 }
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="EtcdClusterUnreachable",severity="critical"}', value: 1 }
+  - name: An outage does not hide a problem of another cluster
+    interval: 1m
+    input_series:
+      - { series: 'up{job="etcd-agent",instance="n1"}', values: '1x95' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}', values: '1x95' }
+      - { series: 'up{job="etcd-agent",instance="n4"}', values: '1x95' }
+      - { series: 'etcd_agent_node_info{job="etcd-agent",instance="n4",cluster_id="c2",member="etcd-4",member_id="4d"}', values: '1x95' }
+      - { series: 'etcd_agent_cluster_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}', values: '0x4 1x90' }
+      - { series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n4",member="etcd-5",member_id="5e",verdict="healthy"}', values: '1x4 0x90' }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (last_over_time(ALERTS{alertstate="firing"}[90m]))'
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="EtcdNoQuorum",severity="critical"}', value: 1 }
+          - { labels: '{alertname="EtcdMemberUnhealthy",severity="warning"}', value: 1 }
+  # The rendered annotations, with one alert for each value format.
   - name: 'Annotations'
     interval: 1m
     input_series:
@@ -871,51 +497,3 @@ tests:
               description: 'At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared.'
               command: 'etcd-agentctl prefixes; etcd-agentctl defragment --cluster'
               runbook_url: 'file:///usr/share/doc/etcd-agent/runbook.md#database-full'
-  - name: 'EtcdBackupTooOld: no backup for three intervals'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c",member="etcd-1",member_id="1"}'
-        values: '1x300'
-      - series: 'etcd_agent_backup_interval_seconds{job="etcd-agent",instance="n1"}'
-        values: '3600x300'
-      - series: 'etcd_agent_backup_age_seconds{job="etcd-agent",instance="n1"}'
-        values: '0+60x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdBackupTooOld",alertstate="firing"}'
-        eval_time: 130m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdBackupTooOld",alertstate="firing",cluster_id="c",severity="critical"}'
-            value: 1
-  - name: 'EtcdBackupTooOld: one backup per interval'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c",member="etcd-1",member_id="1"}'
-        values: '1x300'
-      - series: 'etcd_agent_backup_interval_seconds{job="etcd-agent",instance="n1"}'
-        values: '3600x300'
-      - series: 'etcd_agent_backup_age_seconds{job="etcd-agent",instance="n1"}'
-        values: '0+60x60 0+60x60 0+60x60'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdBackupTooOld",alertstate="firing"}'
-        eval_time: 150m
-        exp_samples: []
-  - name: 'EtcdBackupFailing: full disk'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_backup_failing{job="etcd-agent",instance="n1"}'
-        values: '1x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdBackupFailing",alertstate="firing"}'
-        eval_time: 31m
-        exp_samples:
-          - labels: 'ALERTS{alertname="EtcdBackupFailing",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
-            value: 1
-  - name: 'EtcdBackupFailing: retry succeeds'
-    interval: 1m
-    input_series:
-      - series: 'etcd_agent_backup_failing{job="etcd-agent",instance="n1"}'
-        values: '1x10 0x300'
-    promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdBackupFailing",alertstate="firing"}'
-        eval_time: 45m
-        exp_samples: []

@@ -27,7 +27,6 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.snakeyaml.engine.v2.api.Load;
@@ -41,9 +40,7 @@ class PrometheusFilesIT {
     private static final Path DASHBOARD = PACKAGE_DIRECTORY.resolve("etcd-agent.dashboard.json");
     private static final Path RULE_TESTS = Path.of("src/test/prometheus/etcd-agent.rules.test.yml");
 
-    private static final Path INCIDENT_TESTS = RULE_TESTS.resolveSibling("incidents.test.yml");
-
-    /** A file of rule tests takes about 15 seconds of CPU time. */
+    /** The rule tests take about 10 seconds of CPU time. */
     private static final Duration PROMTOOL_TIMEOUT = Duration.ofMinutes(4);
 
     private static final Path RUNBOOK = Path.of("docs/runbook.md");
@@ -87,12 +84,6 @@ class PrometheusFilesIT {
     }
 
     @Test
-    @Tag("long")
-    void rules_fireOneAlertPerCause() throws Exception {
-        promtool("test", "rules", INCIDENT_TESTS.toString());
-    }
-
-    @Test
     void alerts_linkToRunbookSection() throws Exception {
         List<String> urls = RUNBOOK_HEADING
                 .matcher(Files.readString(RUNBOOK))
@@ -116,26 +107,6 @@ class PrometheusFilesIT {
                             pattern.matcher(String.valueOf(rule.get("expr"))).results())
                     .forEach(name -> assertTrue(names.contains(name.group()), name::group));
         }
-    }
-
-    @Test
-    void ruleTests_coverEveryAlertFiringAndNotFiring() throws Exception {
-        Set<String> firing = new TreeSet<>();
-        Set<String> silent = new TreeSet<>();
-        for (Object test : asList(asMap(read(RULE_TESTS)).get("tests"))) {
-            for (Object expected : asList(asMap(test).getOrDefault("promql_expr_test", List.of()))) {
-                String alert =
-                        String.valueOf(asMap(expected).get("expr")).replaceAll(".*alertname=\"([A-Za-z]+)\".*", "$1");
-                (asList(asMap(expected).get("exp_samples")).isEmpty() ? silent : firing).add(alert);
-            }
-        }
-        Set<String> alertNames = alerts().stream()
-                .map(alert -> String.valueOf(alert.get("alert")))
-                .collect(Collectors.toCollection(TreeSet::new));
-
-        assertTrue(alertNames.size() > 20, alertNames::toString);
-        assertEquals(alertNames, firing);
-        assertEquals(alertNames, silent);
     }
 
     @Test

@@ -115,9 +115,12 @@ class GuardSimulationTest {
         private List<OperationView> operationsIn(OperationState state) throws Exception {
             List<OperationView> operations = new ArrayList<>();
             for (SimulatedHost target : hosts) {
-                operations.addAll(target.call(api -> api.operations().operations()).orElseThrow());
+                operations.addAll(
+                        target.call(api -> api.operations().operations()).orElseThrow());
             }
-            return operations.stream().filter(operation -> operation.state() == state).toList();
+            return operations.stream()
+                    .filter(operation -> operation.state() == state)
+                    .toList();
         }
 
         private void assertExempt(SimulatedHost target) {

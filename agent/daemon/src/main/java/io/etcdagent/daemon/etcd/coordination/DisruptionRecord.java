@@ -205,10 +205,11 @@ public final class DisruptionRecord {
                 .ifCreatedAt(lockKey.key(), lockKey.createRevision())
                 .ifAbsent(keys.disruption());
         StoredDisruption current = write(guard, disruption, "create")
-                .orElseThrow(() ->
-                        new ContentionException(GateId.LOCK_AVAILABLE, "Cannot create the disruption record: the restart lock was lost"));
+                .orElseThrow(() -> new ContentionException(
+                        GateId.LOCK_AVAILABLE, "Cannot create the disruption record: the restart lock was lost"));
         if (!current.isOwnedBy(disruption)) {
-            throw new ContentionException(GateId.NO_OTHER_DISRUPTION,
+            throw new ContentionException(
+                    GateId.NO_OTHER_DISRUPTION,
                     "Another disruption record exists: " + current.disruption().describe());
         }
         return current;

@@ -321,7 +321,8 @@ public final class RestartLock {
                 Optional<LockQueue> queue = readQueue();
                 if (queue.isPresent()) {
                     if (!queue.get().contains(lockKey)) {
-                        throw new ContentionException(GateId.LOCK_AVAILABLE,
+                        throw new ContentionException(
+                                GateId.LOCK_AVAILABLE,
                                 "The restart lock lease was lost while waiting: it expired or was revoked");
                     }
                     Optional<KeyValue> predecessor = queue.get().predecessor(lockKey);
