@@ -101,7 +101,6 @@ import io.etcdagent.daemon.operation.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.operation.rollout.UpgradeSteps;
-import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.Notice;
 import java.net.URI;
@@ -275,6 +274,7 @@ public final class Agent implements AutoCloseable {
                                 ? rollbacks.recheck(unit.map(state -> rollbacks.recheckStartup(view, state))
                                         .orElse(view))
                                 : view,
+                        (view, unit, onDemand) -> rollbacks.withMarks(view),
                         (view, unit, onDemand) -> switchToRestoredCluster(otherClusters.annotate(view)),
                         newConnections::apply,
                         (view, unit, onDemand) -> events.apply(
@@ -428,8 +428,7 @@ public final class Agent implements AutoCloseable {
                 host.unit(),
                 this::discoverSettings,
                 host.operationStore()::lastOperation,
-                new DiskReader(LockTable.system(), time::nanos),
-                rollbacks::marks);
+                new DiskReader(platform.walReader(), time::nanos));
         return new HostAssessor(
                 diagnostics,
                 cluster,

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.api.watchdog.SystemdNotifier;
 import io.etcdagent.daemon.api.watchdog.Watchdog;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.nextstart.EtcdProcessInfo;
 import io.etcdagent.daemon.decision.nextstart.HostPreflight;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
@@ -37,6 +38,7 @@ import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.Systemctl;
@@ -62,6 +64,8 @@ public class Platform {
 
     private final DefinitionCache definitions =
             new DefinitionCache(new Systemctl(SYSTEMCTL_TIMEOUT)::definition, Path.of("/"));
+
+    private final CachedWalReader walReader = new CachedWalReader(LockTable.system(), () -> time().nanos());
 
     /** Returns the environment file of the agent's service. */
     Path defaultsFile() {
@@ -142,7 +146,13 @@ public class Platform {
                 config.tls().map(TlsFiles::ca),
                 sandboxedPaths,
                 processLauncher(),
+                walReader,
                 time());
+    }
+
+    /** Returns the reader that the preflight and the diagnosis share, so that a large WAL is read only once. */
+    CachedWalReader walReader() {
+        return walReader;
     }
 
     EtcdUnit createUnit(AgentConfig config, StateDirectory stateDirectory) throws IOException, UnitException {

@@ -311,9 +311,7 @@ class SafetyRulesTest {
                     Simulation.CLUSTER_ROLLBACK,
                     new Mutation("observation/rollback/RollbackDetector", "checkForLostWrites(observation, list);", ""),
                     new Mutation(
-                            "observation/rollback/RollbackDetector",
-                            "atStartup.isMissingEntriesOf(previousMark)",
-                            "false")),
+                            "observation/rollback/RollbackDetector", "!rollback.isBehind()", "true")),
             new Rule(
                     "an accepted rollback is no longer reported",
                     Simulation.CLUSTER_ROLLBACK,

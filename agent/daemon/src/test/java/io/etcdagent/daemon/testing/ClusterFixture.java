@@ -460,7 +460,7 @@ public final class ClusterFixture {
                 .alarmsFailure(alarmsFailure)
                 .observedAtNanos(observedAt)
                 .clusterMismatch(clusterMismatch)
-                .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites, List.of()))
+                .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites, Optional.empty(), List.of()))
                 .otherClusters(otherClusters)
                 .findings(findings)
                 .absences(absent)

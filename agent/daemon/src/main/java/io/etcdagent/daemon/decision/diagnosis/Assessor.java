@@ -195,10 +195,6 @@ final class Assessor {
         if (DiskEvidence.rolledBack(evidence).isMet()) {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
         }
-        // A health check does not read the WAL.
-        if (preflight.has(Kind.MEMBER_ROLLED_BACK) && process() != ProcessState.SERVING) {
-            return Data.ROLLED_BACK;
-        }
         // In a restart loop, the log may be that of an invocation that has not exited yet.
         boolean mayBeRemoved = evidence.cluster().members().isEmpty()
                 && evidence.observation()

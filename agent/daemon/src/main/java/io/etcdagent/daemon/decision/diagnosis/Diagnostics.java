@@ -9,7 +9,6 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.protocol.DiagnosisId;
@@ -45,28 +44,24 @@ public final class Diagnostics {
     private final Supplier<Optional<LocalMember>> localMember;
     private final Supplier<Optional<LastOperation>> lastOperation;
     private final DiskReader diskReader;
-    private final Supplier<Marks> highWaterMarks;
 
     /**
      * Creates an instance without performing any I/O.
      *
      * @param localMember returns etcd's current settings
      * @param lastOperation returns the latest operation of this agent
-     * @param highWaterMarks returns the log position that each member is known to have reached
      */
     public Diagnostics(
             NodeIdentity node,
             EtcdUnit unit,
             Supplier<Optional<LocalMember>> localMember,
             Supplier<Optional<LastOperation>> lastOperation,
-            DiskReader diskReader,
-            Supplier<Marks> highWaterMarks) {
+            DiskReader diskReader) {
         this.node = node;
         this.unit = unit;
         this.localMember = localMember;
         this.lastOperation = lastOperation;
         this.diskReader = diskReader;
-        this.highWaterMarks = highWaterMarks;
     }
 
     /**
@@ -95,7 +90,6 @@ public final class Diagnostics {
                         Optional.empty(),
                         Optional.empty(),
                         context,
-                        Marks.NONE,
                         List.of()),
                 false);
     }
@@ -128,7 +122,6 @@ public final class Diagnostics {
                 change,
                 lastOperation.get(),
                 context,
-                highWaterMarks.get(),
                 skippedChecks);
     }
 

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
@@ -12,13 +13,14 @@ import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
+import io.etcdagent.daemon.observation.cluster.Rollback;
 import io.etcdagent.datadir.wal.WalCorruption;
 import io.etcdagent.datadir.wal.WalCorruption.Kind;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Function;
@@ -142,7 +144,10 @@ record DiskEvidence(
         long lastIndex = Long.parseLong(panic.group(2));
         return checkWal(evidence, summary -> {
             String message = describeEnd(summary) + ", and the leader expected index " + commitIndex + ".";
-            if (summary.lastReplayedIndex() >= commitIndex) {
+            // A leader sends a member only a commit index that the member has acknowledged.
+            MemberId member = evidence.localId().orElse(MemberId.NONE);
+            Mark end = new Mark(summary.lastReplayedTerm(), summary.lastReplayedIndex(), "");
+            if (!Rollback.judge(member, Optional.of(end), Marks.of(member, new Mark(0, commitIndex, ""))).isBehind()) {
                 return ConditionResult.unmet(message);
             }
             return summary.lastReplayedIndex() == lastIndex
@@ -266,38 +271,52 @@ record DiskEvidence(
         return evidence.quorumWithoutMember().isMet() ? clusterIdMismatch(evidence) : evidence.quorumWithoutMember();
     }
 
-    /**
-     * Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. An unverified
-     * claim in etcd is sufficient, because a full host restore also rolls back the agent's local state.
-     */
+    /** Met if the agents have detected a rollback, or if the WAL ends before one of the member's marks. */
     static ConditionResult rolledBack(Evidence evidence) {
-        Optional<Claim> claim = rollbackClaim(evidence);
-        Optional<String> reported = evidence.localId()
-                .map(id -> evidence.cluster().rolledBackMembers().get(id))
-                .map(rollback -> rollback + ".");
-        Optional<String> inWal = observedMarkBeyondWal(evidence)
-                .or(() -> claim.map(Claim::mark))
-                .flatMap(mark -> evidence.disk()
-                        .flatMap(DiskEvidence::wal)
-                        .map(summary -> describeEnd(summary) + ", but had reached index "
-                                + formatUnsigned(mark.index()) + " (term " + formatUnsigned(mark.term()) + ") at "
-                                + mark.observedAt() + "."));
-        String caveat = claim.map(value ->
-                        " This is unverified: any client that can write " + value.key() + " could have forged it.")
+        String caveat = rollbackClaim(evidence)
+                .map(claim -> " This is unverified: any client that can write " + claim.key() + " could have forged it.")
                 .orElse("");
-        return ConditionResult.metIfPresent(reported.or(() -> inWal).map(message -> message + caveat));
+        return ConditionResult.metIfPresent(describeRollback(evidence).map(message -> message + caveat));
+    }
+
+    private static Optional<String> describeRollback(Evidence evidence) {
+        Optional<String> reported = evidence.localId().map(evidence.cluster().rolledBackMembers()::get);
+        if (reported.isPresent()) {
+            return Optional.of(reported.get() + ".");
+        }
+        Rollback rollback = judgeWal(evidence);
+        if (rollback.isBehind()) {
+            Mark mark = rollback.expected();
+            return evidence.disk()
+                    .flatMap(DiskEvidence::wal)
+                    .map(summary -> describeEnd(summary) + ", but had reached index " + formatUnsigned(mark.index())
+                            + " (term " + formatUnsigned(mark.term()) + ") at " + mark.observedAt() + ".");
+        }
+        // A health check does not read the WAL, and only the preflight remembers where a wrapper keeps it.
+        return evidence.context().preflight().findings().stream()
+                .filter(finding -> finding.kind() == PreflightFinding.Kind.MEMBER_ROLLED_BACK
+                        && !evidence.notServing().isUnmet())
+                .map(PreflightFinding::message)
+                .findFirst();
+    }
+
+    private static Rollback judgeWal(Evidence evidence) {
+        Optional<WalSummary> wal = evidence.disk().flatMap(DiskEvidence::wal);
+        return wal.flatMap(WalSummary::identity)
+                .map(owner -> new MemberId(owner.memberId()))
+                .filter(evidence::isLocal)
+                .map(member -> Rollback.judge(member, wal.flatMap(Mark::endOf), evidence.cluster().marks()))
+                .orElse(Rollback.UNKNOWN);
     }
 
     /** Returns the claim that the local member was rolled back, unless the agent has evidence of its own. */
     private static Optional<Claim> rollbackClaim(Evidence evidence) {
-        if (observedMarkBeyondWal(evidence).isPresent()) {
-            return Optional.empty();
-        }
+        Rollback rollback = judgeWal(evidence);
         DataLoss loss = evidence.cluster().dataLoss();
         Optional<MemberId> reportedId = evidence.localId().filter(loss.members()::containsKey);
-        return reportedId.isPresent()
+        return reportedId.isPresent() && rollback.verdict() != Rollback.Verdict.PROVEN
                 ? reportedId.map(loss.claims()::get)
-                : findBeyondWal(evidence, evidence.highWaterMarks().published(), Claim::mark);
+                : rollback.claim();
     }
 
     /**
@@ -316,22 +335,6 @@ record DiskEvidence(
                 .orElse(0);
         Mark position = new Mark(maxTerm, cluster.maxCommitIndex(), "");
         return rollbackClaim(evidence).filter(claim -> position.isMissingEntriesOf(claim.mark()));
-    }
-
-    private static Optional<Mark> observedMarkBeyondWal(Evidence evidence) {
-        return findBeyondWal(evidence, evidence.highWaterMarks().observed(), Function.identity());
-    }
-
-    /** Returns the local member's entry if its WAL ends before the entry's mark. */
-    private static <T> Optional<T> findBeyondWal(
-            Evidence evidence, Map<MemberId, T> entries, Function<T, Mark> toMark) {
-        return evidence.disk()
-                .flatMap(DiskEvidence::wal)
-                .flatMap(summary -> summary.identity()
-                        .map(owner -> new MemberId(owner.memberId()))
-                        .filter(evidence::isLocal)
-                        .map(entries::get)
-                        .filter(entry -> toMark.apply(entry).isBeyond(summary)));
     }
 
     /** Describes the WAL's last index and owner, and compares its commit index with the highest among the peers. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -10,7 +11,6 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
-import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
@@ -21,9 +21,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.NotDirectoryException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -47,17 +45,15 @@ public final class DiskReader {
     /** Matches TERM-INDEX.snap (server/etcdserver/api/snap/snapshotter.go). */
     private static final Pattern SNAPSHOT_NAME = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
 
-    private final LockTable locks;
+    private final CachedWalReader walReader;
     private final LongSupplier nanoClock;
 
     // A diagnosis may be requested every few seconds, so results are cached until the files change.
-    private Map<Path, Map<String, Object>> cachedFingerprints = Map.of();
-    private @Nullable WalSummary cachedWal;
     private @Nullable FileChange checkedDatabaseVersion;
     private @Nullable String databaseCorruption;
 
-    public DiskReader(LockTable locks, LongSupplier nanoClock) {
-        this.locks = locks;
+    public DiskReader(CachedWalReader walReader, LongSupplier nanoClock) {
+        this.walReader = walReader;
         this.nanoClock = nanoClock;
     }
 
@@ -72,15 +68,16 @@ public final class DiskReader {
         Path databaseFile = MemberFiles.databaseFile(directory);
         Optional<WalSummary> wal = Optional.empty();
         Optional<String> walError = Optional.empty();
-        if (etcdDown) {
+        // Without the snapshot directory, an intact WAL would look incomplete.
+        if (etcdDown && !Files.notExists(MemberFiles.snapDirectory(directory))) {
             try {
-                wal = Optional.of(readWal(MemberFiles.of(directory, member.walDirectory())));
+                wal = Optional.of(walReader.read(MemberFiles.of(directory, member.walDirectory()), READ_TIMEOUT));
             } catch (NoSuchFileException ignored) {
                 // The directory listing below shows what is missing.
             } catch (AccessDeniedException e) {
                 walError = Optional.of("permission denied on " + e.getFile() + ". Run: ls -ln "
                         + ShellWords.quote(String.valueOf(e.getFile())));
-            } catch (IOException | UncheckedIOException e) {
+            } catch (IOException e) {
                 walError = Optional.of(String.valueOf(e.getMessage()));
             }
         }
@@ -197,56 +194,6 @@ public final class DiskReader {
         } catch (CorruptionException e) {
             return Optional.of(e.corruption().toString());
         }
-    }
-
-    /**
-     * Reads the WAL. Fails if the files change during the read, because a partial write by etcd would look like
-     * corruption.
-     */
-    private synchronized WalSummary readWal(MemberFiles memberFiles) throws IOException {
-        Map<Path, Map<String, Object>> files = fingerprints(memberFiles);
-        if (cachedWal != null && files.equals(cachedFingerprints)) {
-            return cachedWal;
-        }
-        List<String> segments = MemberFiles.segments(memberFiles.wal());
-        Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
-        WalSummary summary = WalSummary.of(memberFiles, locks, () -> {
-            if (deadline.isExpired()) {
-                throw new IOException("timed out after " + READ_TIMEOUT.toSeconds()
-                        + " s. To read the entire WAL: etcd-agentctl wal summary --dir "
-                        + ShellWords.quote(memberFiles.wal()));
-            }
-        });
-        if (!fingerprints(memberFiles).equals(files)) {
-            throw new IOException("the files changed during the read. To retry: etcd-agentctl diagnose");
-        }
-        Path latestSegment = memberFiles.wal().resolve(segments.get(segments.size() - 1));
-        if (!locks.isUnlocked(latestSegment)) {
-            throw new IOException("another process may be using it. To find the process: fuser -v "
-                    + ShellWords.quote(latestSegment));
-        }
-        // Failures are not cached, because their cause may disappear without any change to the files.
-        cachedFingerprints = files;
-        cachedWal = summary;
-        return summary;
-    }
-
-    /**
-     * Returns attributes that change when a file is written or replaced, or its owner changes.
-     */
-    private static Map<Path, Map<String, Object>> fingerprints(MemberFiles memberFiles) throws IOException {
-        Map<Path, Map<String, Object>> fingerprints = new HashMap<>();
-        for (Path directory : List.of(memberFiles.wal(), memberFiles.snap())) {
-            for (Path file : listFiles(directory)) {
-                try {
-                    fingerprints.put(file, Files.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime"));
-                } catch (NoSuchFileException e) {
-                    // A link that is broken in the agent's sandbox may resolve for etcd, so the file is not missing.
-                    throw new IOException(file + " is a broken link or was just removed", e);
-                }
-            }
-        }
-        return fingerprints;
     }
 
     /** Returns the file names, or an empty list if the directory does not exist. Throws if it is unreadable. */

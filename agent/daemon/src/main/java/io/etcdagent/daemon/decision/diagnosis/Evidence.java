@@ -10,7 +10,6 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
@@ -36,7 +35,6 @@ import java.util.stream.Collectors;
  * @param disk the member's data; empty if its location is unknown
  * @param change a file change after etcd exited, which invalidates the log as evidence
  * @param lastOperation the latest operation of this agent
- * @param highWaterMarks the log position that each observed member is known to have reached
  * @param skippedChecks the checks that could not be performed, each with the reason
  */
 record Evidence(
@@ -48,7 +46,6 @@ record Evidence(
         Optional<FileChange> change,
         Optional<LastOperation> lastOperation,
         Context context,
-        Marks highWaterMarks,
         List<String> skippedChecks) {
 
     private static final Pattern ID_MISMATCH =

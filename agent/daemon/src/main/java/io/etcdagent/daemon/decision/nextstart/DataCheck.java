@@ -41,7 +41,6 @@ final class DataCheck {
 
     private final AtomicFile lastWalDirectory;
     private final Volumes volumes;
-    private final RollbackCheck rollbackCheck;
     private final Predicate<Path> isHidden;
 
     /**
@@ -51,10 +50,9 @@ final class DataCheck {
      *     locate the data while etcd is stopped
      * @param isHidden tests whether the agent's sandbox may be hiding a path
      */
-    DataCheck(AtomicFile lastWalDirectory, Volumes volumes, RollbackCheck rollbackCheck, Predicate<Path> isHidden) {
+    DataCheck(AtomicFile lastWalDirectory, Volumes volumes, Predicate<Path> isHidden) {
         this.lastWalDirectory = lastWalDirectory;
         this.volumes = volumes;
-        this.rollbackCheck = rollbackCheck;
         this.isHidden = isHidden;
     }
 
@@ -91,7 +89,7 @@ final class DataCheck {
             return List.of(startBlocked(data, blockReason.get()));
         }
         if (!nextStart.isComplete()) {
-            return checkWithWrapper(nextStart, runningWal.orElse(configuredWal), cluster);
+            return checkWithWrapper(nextStart, runningWal.orElse(configuredWal));
         }
         if (nextStart.usesHostCommand() && !isLocationPlausible(nextStart.settings(), cluster)) {
             PreflightFinding unusable = new PreflightFinding(
@@ -99,7 +97,7 @@ final class DataCheck {
                     "ETCD_AGENT_ETCD_COMMAND may lack the location of etcd's data: there is no WAL in " + configuredWal
                             + ".",
                     "Append the container's --data-dir and --wal-dir to that setting, and restart etcd-agent. On a new host, create the data directory");
-            return Stream.concat(Stream.of(unusable), checkWithWrapper(nextStart, configuredWal, cluster).stream())
+            return Stream.concat(Stream.of(unusable), checkWithWrapper(nextStart, configuredWal).stream())
                     .toList();
         }
         if (!hasWal(configuredWal)) {
@@ -115,7 +113,6 @@ final class DataCheck {
                     MOVED_DATA_REMEDY));
         }
         List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
-        findings.addAll(rollbackCheck.check(nextStart, configuredWal, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
         if (Files.notExists(databaseFile)) {
             // With a separate WAL directory, this means that the data directory is lost or not mounted.
@@ -125,6 +122,29 @@ final class DataCheck {
                     CHECK_PATH_REMEDY));
         }
         return findings;
+    }
+
+    /**
+     * Returns the files that etcd would start with, or empty if they were not found or cannot be opened.
+     *
+     * @param settings empty if they are unknown. Those of a wrapper may not show the data directory
+     */
+    Optional<MemberFiles> findFiles(Optional<EtcdSettings> settings) {
+        try {
+            if (settings.isPresent() && hasWal(settings.get().walDirectory().value())) {
+                Path wal = settings.get().walDirectory().value();
+                return Optional.of(MemberFiles.of(settings.get().dataDirectory().value(), Optional.of(wal)));
+            }
+            Optional<Path> wal = lastKnownWal();
+            return wal.isPresent() ? Optional.of(MemberFiles.of(wal.get(), Optional.empty())) : Optional.empty();
+        } catch (IOException e) {
+            // The check of the data reports the cause.
+            return Optional.empty();
+        }
+    }
+
+    private Optional<Path> lastKnownWal() throws IOException {
+        return lastWalDirectory.read().map(String::strip).map(Path::of);
     }
 
     private PreflightFinding notMounted(String mountPoint, NextStart nextStart) {
@@ -174,7 +194,7 @@ final class DataCheck {
 
     /** Returns where the WAL was last found. Saves the expected location if it is there now. */
     private Optional<Path> locateWal(Path expectedWal) throws IOException {
-        Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
+        Optional<Path> lastKnownWal = lastKnownWal();
         if (!hasWal(expectedWal)) {
             return lastKnownWal;
         }
@@ -184,14 +204,14 @@ final class DataCheck {
         return Optional.of(expectedWal);
     }
 
-    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal, ClusterView cluster)
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal)
             throws IOException {
         Optional<Path> lastKnownWal = locateWal(expectedWal);
         if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }
         return hasWal(lastKnownWal.get())
-                ? rollbackCheck.check(nextStart, lastKnownWal.get(), cluster)
+                ? List.of()
                 : List.of(noData(nextStart, lastKnownWal.get(), Optional.empty()));
     }
 

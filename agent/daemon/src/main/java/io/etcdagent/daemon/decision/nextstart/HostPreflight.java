@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
@@ -65,6 +66,7 @@ public final class HostPreflight implements Preflight {
     private final EtcdValidator validator;
     private final CertificateCheck certificateCheck;
     private final DataCheck dataCheck;
+    private final RollbackCheck rollbackCheck;
     private @Nullable NextStart lastDefinition;
 
     /**
@@ -79,6 +81,7 @@ public final class HostPreflight implements Preflight {
             Optional<Path> agentCa,
             List<Path> sandboxedDirectories,
             ProcessLauncher launcher,
+            CachedWalReader walReader,
             Time time) {
         this.reader = reader;
 
@@ -90,8 +93,8 @@ public final class HostPreflight implements Preflight {
         this.dataCheck = new DataCheck(
                 new AtomicFile(stateDirectory.resolve("wal-directory")),
                 Volumes.ofData(stateDirectory),
-                new RollbackCheck(stateDirectory, time),
                 this::isHidden);
+        this.rollbackCheck = new RollbackCheck(stateDirectory, walReader);
     }
 
     @Override
@@ -111,7 +114,7 @@ public final class HostPreflight implements Preflight {
             List<PreflightFinding> validation = checkWithEtcd(nextStart, cluster, deadline);
             findings.addAll(checkUnit(nextStart));
             findings.addAll(ForceNewClusterCheck.check(nextStart));
-            findings.addAll(dataCheck.check(nextStart, cluster));
+            findings.addAll(checkData(Optional.of(nextStart), cluster));
             if (nextStart.isComplete()) {
                 peerSettings = peerSettings(nextStart);
                 findings.addAll(checkPeerUrls(nextStart, cluster));
@@ -129,7 +132,9 @@ public final class HostPreflight implements Preflight {
             if (e.kind() == UnitException.Kind.OTHER && lastDefinition != null) {
                 // A held-down start is retried, so a single timeout of systemd would otherwise let it through.
                 findings.addAll(ForceNewClusterCheck.check(lastDefinition));
-                findings.addAll(dataCheck.check(lastDefinition, cluster));
+                findings.addAll(checkData(Optional.of(lastDefinition), cluster));
+            } else if (e.kind() == UnitException.Kind.OTHER) {
+                findings.addAll(checkData(Optional.empty(), cluster));
             }
         }
         findings.addAll(checkNotRebuilt(cluster));
@@ -140,6 +145,19 @@ public final class HostPreflight implements Preflight {
                     List.of()));
         }
         return new PreflightReport(findings, peerSettings);
+    }
+
+    /** Checks for a rollback even if the data cannot be found or read, but not if it is known to be the wrong data. */
+    private List<PreflightFinding> checkData(Optional<NextStart> nextStart, ClusterView cluster) {
+        List<PreflightFinding> findings = new ArrayList<>();
+        nextStart.ifPresent(definition -> findings.addAll(dataCheck.check(definition, cluster)));
+        // The definition may be an old one.
+        boolean running = nextStart.flatMap(NextStart::runningSettings).isPresent()
+                && cluster.localId().flatMap(cluster::status).isPresent();
+        if (!running && findings.stream().noneMatch(PreflightFinding::blocksStart)) {
+            findings.addAll(rollbackCheck.check(dataCheck.findFiles(nextStart.map(NextStart::settings)), cluster));
+        }
+        return findings;
     }
 
     /**

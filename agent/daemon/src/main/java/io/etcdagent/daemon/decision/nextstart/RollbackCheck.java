@@ -1,44 +1,48 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-import io.etcdagent.daemon.etcd.settings.NextStart;
-import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Rollback;
+import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.datadir.wal.LockTable;
-import io.etcdagent.datadir.wal.WalReader;
-import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.NextStep;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Checks that a rolled-back member does not complete a quorum. Raft keeps a committed write only because the members
  * that stored it refuse to vote for a candidate that lacks it (Raft, section 5.4.1), and this member has forgotten it.
- * The evidence comes from the agent's state file, because the rescue timer has no agent to ask.
+ * The evidence comes both from the health check, because a full disk keeps the agent from saving it, and from the
+ * agent's state file, because the rescue timer has no agent to ask.
  */
 public final class RollbackCheck {
 
     /** Ends before the rescue timer's limit of 30 seconds. */
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(20);
 
-    private final Path stateDirectory;
-    private final Time time;
+    private static final Logger log = LoggerFactory.getLogger(RollbackCheck.class);
 
-    RollbackCheck(Path stateDirectory, Time time) {
-        this.stateDirectory = stateDirectory;
-        this.time = time;
+    private final StateFile<PersistedState> stateFile;
+    private final CachedWalReader walReader;
+
+    RollbackCheck(Path stateDirectory, CachedWalReader walReader) {
+        this.stateFile = HighWaterMarks.stateFile(stateDirectory);
+        this.walReader = walReader;
     }
 
     /** Returns why the local member must not be started if it was rolled back, or empty if that would be safe. */
@@ -54,49 +58,65 @@ public final class RollbackCheck {
                         List.of(NextStep.diagnose())));
     }
 
-    /** Reads the whole WAL, but only while etcd is down and no quorum is known to be serving. */
-    List<PreflightFinding> check(NextStart nextStart, Path walDirectory, ClusterView cluster) {
-        Optional<PreflightFinding> risk = findRisk(cluster);
-        if (risk.isEmpty() || nextStart.runningSettings().isPresent()) {
+    /**
+     * Checks a stopped member. One that is reported as rolled back passes only if its WAL shows that it has caught up.
+     * Any other passes unless its WAL ends before a mark. Reads the whole WAL, but only if no quorum is known to be
+     * serving.
+     *
+     * @param files empty if the WAL was not found or cannot be opened
+     */
+    List<PreflightFinding> check(Optional<MemberFiles> files, ClusterView cluster) {
+        PreflightFinding risk = findRisk(cluster).orElse(null);
+        if (risk == null) {
             return List.of();
         }
-        EtcdSettings settings = nextStart.settings();
+        LocalData data = files.map(found -> LocalData.read(found.wal())).orElse(LocalData.NONE);
+        MemberId member = data.member().or(cluster::localId).orElse(null);
+        // The data that a rebuild has installed belongs to a new cluster.
+        if (member == null || data.isForeignTo(cluster)) {
+            return List.of();
+        }
+        Saved saved = load(data.cluster().or(() -> cluster.members().map(MemberList::clusterId)), member);
+        boolean reported = cluster.rolledBackMembers().containsKey(member) || saved.reported();
+        Marks marks = cluster.marks().merge(saved.marks());
+        Optional<Mark> end = Optional.empty();
+        List<PreflightFinding> notes = List.of();
         try {
-            // The settings of a wrapper may not show the data directory.
-            MemberFiles files = walDirectory.equals(settings.walDirectory().value())
-                    ? MemberFiles.of(settings.dataDirectory().value(), Optional.of(walDirectory))
-                    : MemberFiles.of(walDirectory, Optional.empty());
-            return isBehindItsMark(files) ? List.of(risk.get()) : List.of();
-        } catch (IOException | UncheckedIOException e) {
-            return List.of(new PreflightFinding(
+            if (files.isPresent() && walReader.isInUse(files.get().wal())) {
+                return List.of();
+            }
+            if (files.isPresent() && marks.has(member)) {
+                end = Mark.endOf(walReader.read(files.get(), READ_TIMEOUT));
+            }
+        } catch (IOException e) {
+            notes = List.of(new PreflightFinding(
                     Kind.NOT_CHECKED,
-                    "Cannot check whether etcd's data was rolled back: " + e.getMessage() + ".",
+                    "Cannot compare etcd's WAL with its high-water mark: " + e.getMessage() + ".",
                     List.of(NextStep.diagnose())));
         }
+        return switch (Rollback.judge(member, end, marks).verdict()) {
+            case NO -> List.of();
+            case CLAIMED, PROVEN -> List.of(risk);
+            case UNKNOWN -> reported ? List.of(risk) : notes;
+        };
     }
 
-    /** A member that has caught up since its rollback is safe again, although it is still reported. */
-    private boolean isBehindItsMark(MemberFiles files) throws IOException {
-        PersistedState state = HighWaterMarks.load(stateDirectory);
-        LocalData data = LocalData.read(files.wal());
-        Mark mark = data.cluster()
-                .flatMap(cluster -> data.member().map(member -> state.markOf(cluster, member)))
-                .orElse(Mark.NONE);
-        if (mark.equals(Mark.NONE) || isInUse(files.wal())) {
-            return false;
-        }
-        Deadline deadline = time.after(READ_TIMEOUT);
-        return mark.isBeyond(WalSummary.of(files, LockTable.system(), () -> {
-            if (deadline.isExpired()) {
-                throw new IOException("reading the WAL timed out after " + READ_TIMEOUT.toSeconds() + " s");
-            }
-        }));
+    /** What the agent has saved about a member. */
+    private record Saved(Marks marks, boolean reported) {
+        static final Saved NONE = new Saved(Marks.NONE, false);
     }
 
-    /** An etcd in a container may be running although the unit does not show its process. */
-    private static boolean isInUse(Path walDirectory) throws IOException {
-        try (WalReader reader = WalReader.open(walDirectory, LockTable.system())) {
-            return reader.isLive();
+    /** Returns the saved state if it is readable and belongs to the cluster. */
+    private Saved load(Optional<ClusterId> cluster, MemberId member) {
+        try {
+            return stateFile
+                    .peek(state -> cluster.map(ClusterId::hex).equals(Optional.of(state.clusterId()))
+                            ? new Saved(state.marks(), state.reportsRollbackOf(member))
+                            : Saved.NONE)
+                    .orElse(Saved.NONE);
+        } catch (IOException e) {
+            log.warn("{}", e.getMessage());
+            return Saved.NONE;
         }
     }
 }

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FailureTolerance;
 import java.net.URI;
@@ -33,6 +34,7 @@ import java.util.stream.Stream;
  * @param alarmsFailure the error from reading the alarms
  * @param observedAtNanos the time of the probe, from {@link System#nanoTime}
  * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
+ * @param marks the log positions that the members are known to have reached
  * @param otherClusters other clusters that are live at the addresses of current or former members
  * @param findings what this and the other agents have found wrong with the members, most severe first
  * @param absences the members whose host may be permanently lost, with the time since they were last known to be alive
@@ -47,6 +49,7 @@ public record ClusterView(
         long observedAtNanos,
         Optional<ClusterMismatch> clusterMismatch,
         DataLoss dataLoss,
+        Marks marks,
         List<OtherCluster> otherClusters,
         List<Finding> findings,
         Map<MemberId, Duration> absences) {
@@ -72,6 +75,7 @@ public record ClusterView(
                 .observedAtNanos(observedAtNanos)
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(dataLoss)
+                .marks(marks)
                 .otherClusters(otherClusters)
                 .findings(findings)
                 .absences(absences);
@@ -103,6 +107,7 @@ public record ClusterView(
      * @param members a description of each rollback, as a sentence that names the member and has no final period
      * @param claims the rollbacks among {@code members} whose only evidence is a record in etcd
      * @param cluster a description of the acknowledged writes that the cluster has lost, if any
+     * @param lostWrites the positions that {@code cluster} describes
      * @param unsupportedKeys the high-water records that a newer agent may have written. They could report a loss in a
      *     format that this agent does not support
      */
@@ -110,9 +115,10 @@ public record ClusterView(
             Map<MemberId, String> members,
             Map<MemberId, HighWaterMarks.Claim> claims,
             Optional<String> cluster,
+            Optional<HighWaterMarks.Loss> lostWrites,
             List<String> unsupportedKeys) {
 
-        public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty(), List.of());
+        public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty(), Optional.empty(), List.of());
 
         /** Returns a message that describes the first unsupported key, if any. */
         public Optional<String> describeUnsupportedKey() {
@@ -646,6 +652,7 @@ public record ClusterView(
         private long observedAtNanos;
         private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
         private DataLoss dataLoss = DataLoss.NONE;
+        private Marks marks = Marks.NONE;
         private List<OtherCluster> otherClusters = List.of();
         private List<Finding> findings = List.of();
         private Map<MemberId, Duration> absences = Map.of();
@@ -697,6 +704,11 @@ public record ClusterView(
             return this;
         }
 
+        public Builder marks(Marks marks) {
+            this.marks = marks;
+            return this;
+        }
+
         public Builder otherClusters(List<OtherCluster> otherClusters) {
             this.otherClusters = otherClusters;
             return this;
@@ -743,6 +755,7 @@ public record ClusterView(
                     observedAtNanos,
                     clusterMismatch,
                     dataLoss,
+                    marks,
                     otherClusters,
                     allFindings(),
                     absences);

@@ -1,18 +1,14 @@
 package io.etcdagent.daemon.observation.cluster;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.datadir.wal.WalSummary;
-import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -45,6 +41,13 @@ public final class HighWaterMarks {
             return new Mark(status.raftTerm(), status.raftIndex(), formatTime(observedAt));
         }
 
+        /** Returns the last entry of a WAL. Empty if etcd would reject the WAL, whose last index is then unreliable. */
+        public static Optional<Mark> endOf(WalSummary wal) {
+            return wal.startable()
+                    ? Optional.of(new Mark(wal.lastReplayedTerm(), wal.lastReplayedIndex(), ""))
+                    : Optional.empty();
+        }
+
         public Mark merge(Mark other) {
             return isMissingEntriesOf(other)
                     ? new Mark(
@@ -64,15 +67,6 @@ public final class HighWaterMarks {
          */
         public boolean isBehind(Mark other) {
             return Long.compareUnsigned(index, other.index) < 0;
-        }
-
-        /**
-         * Returns whether the WAL ends before this mark. Applies only to a WAL that etcd would accept, because the last
-         * index of a corrupt WAL is unreliable.
-         */
-        public boolean isBeyond(WalSummary wal) {
-            return wal.startable()
-                    && new Mark(wal.lastReplayedTerm(), wal.lastReplayedIndex(), "").isMissingEntriesOf(this);
         }
 
         private String describe() {
@@ -100,6 +94,29 @@ public final class HighWaterMarks {
     public record Marks(Map<MemberId, Mark> observed, Map<MemberId, Claim> published) {
 
         public static final Marks NONE = new Marks(Map.of(), Map.of());
+
+        /** Returns a single observed mark, or none if it is {@link Mark#NONE}. */
+        public static Marks of(MemberId member, Mark observed) {
+            return observed.equals(Mark.NONE) ? NONE : new Marks(Map.of(member, observed), Map.of());
+        }
+
+        public static Marks of(MemberId member, Claim published) {
+            return new Marks(Map.of(), Map.of(member, published));
+        }
+
+        public boolean has(MemberId member) {
+            return observed.containsKey(member) || published.containsKey(member);
+        }
+
+        /** Returns the higher mark of each member. Observations and claims are kept apart. */
+        public Marks merge(Marks other) {
+            Map<MemberId, Mark> allObserved = new HashMap<>(observed);
+            other.observed.forEach((member, mark) -> allObserved.merge(member, mark, Mark::merge));
+            Map<MemberId, Claim> allPublished = new HashMap<>(published);
+            other.published.forEach((member, claim) -> allPublished.merge(
+                    member, claim, (first, next) -> new Claim(first.mark().merge(next.mark()), first.key())));
+            return new Marks(Map.copyOf(allObserved), Map.copyOf(allPublished));
+        }
     }
 
     /** The highest log position that a cluster is known to have reached. */
@@ -133,6 +150,11 @@ public final class HighWaterMarks {
 
         public boolean isClaim() {
             return claimedIn != null;
+        }
+
+        private Marks toMarks() {
+            MemberId member = MemberId.parse(memberId);
+            return claimedIn == null ? Marks.of(member, expected) : Marks.of(member, new Claim(expected, claimedIn));
         }
 
         public boolean isValid() {
@@ -213,15 +235,15 @@ public final class HighWaterMarks {
         public static final PersistedState EMPTY =
                 new PersistedState("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
 
-        /** Returns the position that the member must have reached, including the one in a claim of its rollback. */
-        public Mark markOf(ClusterId cluster, MemberId member) {
-            if (!cluster.hex().equals(clusterId)) {
-                return Mark.NONE;
-            }
+        /** Returns the local member's mark, and those that the reported members have failed to reach. */
+        public Marks marks() {
             return rollbacks.stream()
-                    .filter(loss -> loss.memberId().equals(member.hex()))
-                    .map(Loss::expected)
-                    .reduce(member.hex().equals(memberId) ? localMark : Mark.NONE, Mark::merge);
+                    .map(Loss::toMarks)
+                    .reduce(memberId == null ? Marks.NONE : Marks.of(MemberId.parse(memberId), localMark), Marks::merge);
+        }
+
+        public boolean reportsRollbackOf(MemberId member) {
+            return rollbacks.stream().anyMatch(loss -> loss.memberId().equals(member.hex()));
         }
 
         /** Returns the generation of the acceptance, or 0 if there is none. */
@@ -232,19 +254,6 @@ public final class HighWaterMarks {
 
     public static StateFile<PersistedState> stateFile(Path stateDirectory) {
         return new StateFile<>(stateDirectory.resolve("high-water.json"), PersistedState.class);
-    }
-
-    /** Returns the saved state, if there is any. Unlike {@link StateFile#read}, leaves an unreadable file in place. */
-    public static PersistedState load(Path stateDirectory) throws IOException {
-        Path path = stateFile(stateDirectory).path();
-        Optional<String> text = new AtomicFile(path).read();
-        try {
-            return text.isEmpty()
-                    ? PersistedState.EMPTY
-                    : VersionedJson.read(text.get(), PersistedState.class, path.toString());
-        } catch (CoordinationException e) {
-            throw new IOException(e.getMessage(), e);
-        }
     }
 
     public static String formatTime(Instant time) {

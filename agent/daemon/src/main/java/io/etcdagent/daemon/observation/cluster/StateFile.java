@@ -41,15 +41,28 @@ public final class StateFile<T extends Record> {
      */
     public <R> Optional<R> read(Function<T, R> parser) {
         try {
+            return peek(parser);
+        } catch (IOException e) {
+            log.warn("{}", e.getMessage());
+            moveAside("unreadable");
+            return Optional.empty();
+        }
+    }
+
+    /**
+     * Like {@link #read}, but for a caller that does not own the file, and must leave it in place.
+     *
+     * @throws IOException if the file is unreadable or invalid
+     */
+    public <R> Optional<R> peek(Function<T, R> parser) throws IOException {
+        try {
             Optional<String> text = file.read();
             return text.isEmpty()
                     ? Optional.empty()
                     : Optional.of(parser.apply(VersionedJson.read(text.get(), type, "the file")));
         } catch (IOException | CoordinationException | RuntimeException e) {
             // Invalid URIs, numbers and dates each throw a different runtime exception.
-            log.warn("Cannot read {}: {}", path(), e.toString());
-            moveAside("unreadable");
-            return Optional.empty();
+            throw new IOException("Cannot read " + path() + ": " + e, e);
         }
     }
 

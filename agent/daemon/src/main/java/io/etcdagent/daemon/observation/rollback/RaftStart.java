@@ -3,6 +3,8 @@ package io.etcdagent.daemon.observation.rollback;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
+import io.etcdagent.daemon.observation.cluster.Rollback;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -34,6 +36,10 @@ record RaftStart(MemberId memberId, long lastTerm, long lastIndex) {
 
     Mark toMark(String observedAt) {
         return new Mark(lastTerm, lastIndex, observedAt);
+    }
+
+    Rollback judge(Marks marks) {
+        return Rollback.judge(memberId, Optional.of(toMark("")), marks);
     }
 
     /**

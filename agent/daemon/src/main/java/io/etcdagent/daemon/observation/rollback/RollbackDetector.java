@@ -32,6 +32,7 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
+import io.etcdagent.daemon.observation.cluster.Rollback;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.observation.rollback.HighWaterRecords.Records;
 import java.nio.file.Path;
@@ -131,7 +132,8 @@ public final class RollbackDetector implements AutoCloseable {
     /** A snapshot of the guarded fields, for lock-free reads. */
     private volatile PersistedState state;
 
-    private volatile Marks marks;
+    /** The marks in the agents' records, as of the latest synchronization. */
+    private volatile Map<MemberId, Claim> publishedMarks = Map.of();
 
     /** The highest generation in the agents' records, as of the latest synchronization. */
     private volatile long publishedGeneration;
@@ -167,7 +169,6 @@ public final class RollbackDetector implements AutoCloseable {
         this.mutex = time.mutex();
         this.state = file.read(this::restore).orElse(PersistedState.EMPTY);
         this.savedState = state;
-        this.marks = withLocalMark(Map.of());
     }
 
     private PersistedState restore(PersistedState persisted) {
@@ -233,7 +234,7 @@ public final class RollbackDetector implements AutoCloseable {
         }
         previousObservation = null;
         latestObservation = null;
-        marks = withLocalMark(Map.of());
+        publishedMarks = Map.of();
         save();
     }
 
@@ -314,7 +315,7 @@ public final class RollbackDetector implements AutoCloseable {
             return view;
         }
         recheckedInvocationId = currentInvocation;
-        if (!raftStart.toMark("").isMissingEntriesOf(current.localMark())) {
+        if (!raftStart.judge(current.marks()).isBehind()) {
             return view;
         }
         mutex.run(() -> {
@@ -352,7 +353,7 @@ public final class RollbackDetector implements AutoCloseable {
             Optional.ofNullable(loss.claimedIn()).ifPresent(key -> claims.put(id, new Claim(loss.expected(), key)));
         }
         return new DataLoss(
-                Map.copyOf(members), Map.copyOf(claims), lostWrites.map(Loss::describeClusterLoss), unsupportedKeys);
+                Map.copyOf(members), Map.copyOf(claims), lostWrites.map(Loss::describeClusterLoss), lostWrites, unsupportedKeys);
     }
 
     /**
@@ -392,8 +393,16 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Returns the known marks of the members. Thread-safe. */
-    public Marks marks() {
-        return marks;
+    Marks marks() {
+        return state.marks().merge(new Marks(Map.of(), publishedMarks));
+    }
+
+    /** Adds the marks to a health check, unless they belong to another cluster. Does not block. Thread-safe. */
+    public ClusterView withMarks(ClusterView view) {
+        boolean otherCluster = view.members()
+                .filter(list -> !list.clusterId().hex().equals(state.clusterId()))
+                .isPresent();
+        return otherCluster ? view : view.toBuilder().marks(marks()).build();
     }
 
     /**
@@ -412,12 +421,6 @@ public final class RollbackDetector implements AutoCloseable {
         }
         Mark mark = current.clusterMark().merge(current.localMark());
         return new HighWaterMark(mark.term(), mark.index());
-    }
-
-    private Marks withLocalMark(Map<MemberId, Claim> publishedMarks) {
-        return new Marks(
-                localId == null || localMark.equals(Mark.NONE) ? Map.of() : Map.of(localId, localMark),
-                Map.copyOf(publishedMarks));
     }
 
     /**
@@ -479,7 +482,7 @@ public final class RollbackDetector implements AutoCloseable {
             switchTo("");
             savedState = snapshot();
             Optional.ofNullable(replacement).ifPresent(this::restore);
-            marks = withLocalMark(Map.of());
+            publishedMarks = Map.of();
             save();
         });
         try {
@@ -599,19 +602,22 @@ public final class RollbackDetector implements AutoCloseable {
     /** Records a rollback if an invocation started with a log that ends before the local mark. */
     private void checkForRollback(RaftStart raftStart) {
         if (!isLocalFinding(rollbacks.get(raftStart.memberId()))) {
-            findRollback(raftStart, localMark).ifPresent(loss -> {
+            findRollback(raftStart, Marks.of(raftStart.memberId(), localMark)).ifPresent(loss -> {
                 logRollback(loss);
                 rollbacks.put(raftStart.memberId(), loss);
             });
         }
     }
 
-    private Optional<Loss> findRollback(RaftStart raftStart, Mark previousMark) {
+    private Optional<Loss> findRollback(RaftStart raftStart, Marks previousMarks) {
         MemberId id = raftStart.memberId();
+        Rollback rollback = raftStart.judge(previousMarks);
+        if (!rollback.isBehind()) {
+            return Optional.empty();
+        }
         Mark atStartup = raftStart.toMark(HighWaterMarks.formatTime(time.now()));
-        return atStartup.isMissingEntriesOf(previousMark)
-                ? Optional.of(new Loss(id.hex(), memberName(id), previousMark, atStartup, host, null))
-                : Optional.empty();
+        String claimedIn = rollback.claim().map(Claim::key).orElse(null);
+        return Optional.of(new Loss(id.hex(), memberName(id), rollback.expected(), atStartup, host, claimedIn));
     }
 
     private static void logRollback(Loss loss) {
@@ -717,7 +723,7 @@ public final class RollbackDetector implements AutoCloseable {
             }
             return Optional.empty();
         } catch (EtcdException e) {
-            marks = withLocalMark(Map.of());
+            publishedMarks = Map.of();
             return Optional.of(
                     "Cannot synchronize the high-water marks under " + store.keyPrefix() + ": " + e.getMessage());
         }
@@ -737,7 +743,7 @@ public final class RollbackDetector implements AutoCloseable {
         if (!isLocalFinding(lostWrites)) {
             lostWrites = null;
         }
-        Map<MemberId, Claim> publishedMarks = new HashMap<>();
+        Map<MemberId, Claim> claims = new HashMap<>();
         records.forEach((id, record) -> {
             if (lostWrites == null) {
                 lostWrites = unacceptedLostWrites(record, acceptance)
@@ -745,7 +751,7 @@ public final class RollbackDetector implements AutoCloseable {
                         .orElse(null);
             }
             if (list.find(id).isPresent()) {
-                publishedMarks.put(id, new Claim(record.localMark(), store.key(id)));
+                claims.put(id, new Claim(record.localMark(), store.key(id)));
                 // A claim derived from the published mark must survive an etcd restart, even if it has not been
                 // published yet.
                 Optional.ofNullable(previous.get(id))
@@ -754,7 +760,7 @@ public final class RollbackDetector implements AutoCloseable {
                         .ifPresent(loss -> rollbacks.putIfAbsent(id, loss.withClaimedIn(store.key(id))));
             }
         });
-        marks = withLocalMark(publishedMarks);
+        publishedMarks = Map.copyOf(claims);
         if (localId != null && !previous.containsKey(localId)) {
             Optional.ofNullable(rollbacks.get(localId)).ifPresent(RollbackDetector::logRollback);
         }
@@ -770,7 +776,7 @@ public final class RollbackDetector implements AutoCloseable {
         return reportedRollback(id, record)
                 .or(() -> raftStart()
                         .filter(start -> isEarlierInvocation)
-                        .flatMap(start -> findRollback(start, record.localMark())));
+                        .flatMap(start -> findRollback(start, Marks.of(id, new Claim(record.localMark(), store.key(id))))));
     }
 
     /** Returns whether the latest invocation has been checked for a rollback. */

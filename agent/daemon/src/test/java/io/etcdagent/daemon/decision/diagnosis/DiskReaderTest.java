@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -14,7 +15,6 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.datadir.testing.BoltFileWriter;
@@ -45,6 +45,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -78,8 +79,12 @@ final class DiskReaderTest {
                 Optional.empty());
     }
 
+    private static DiskReader newReader(LockTable locks, LongSupplier nanoClock) {
+        return new DiskReader(new CachedWalReader(locks, nanoClock), nanoClock);
+    }
+
     private static DiskEvidence read(Path data) {
-        return new DiskReader(LockTable.system(), System::nanoTime).read(member(data), false, false);
+        return newReader(LockTable.system(), System::nanoTime).read(member(data), false, false);
     }
 
     @Test
@@ -148,8 +153,7 @@ final class DiskReaderTest {
                         new FakeUnit(),
                         () -> Optional.of(member(directory)),
                         Optional::empty,
-                        new DiskReader(LockTable.system(), System::nanoTime),
-                        evidence::highWaterMarks)
+                        newReader(LockTable.system(), System::nanoTime))
                 .diagnose(evidence.observation(), evidence.context());
     }
 
@@ -242,7 +246,7 @@ final class DiskReaderTest {
                         .bucket("key", List.of(new Entry("not a revision", "")))
                         .write());
         long[] clock = {0, Duration.ofHours(1).toNanos()};
-        DiskReader reader = new DiskReader(LockTable.system(), () -> clock[0] += clock[1]);
+        DiskReader reader = newReader(LockTable.system(), () -> clock[0] += clock[1]);
         assertEquals(
                 Optional.empty(), reader.read(member(directory), false, true).databaseCorruption());
         clock[1] = 0;
@@ -283,8 +287,7 @@ final class DiskReaderTest {
                         unit,
                         () -> Optional.of(member),
                         Optional::empty,
-                        new DiskReader(LockTable.system(), System::nanoTime),
-                        () -> Marks.NONE)
+                        newReader(LockTable.system(), System::nanoTime))
                 .diagnose(evidence.observation(), evidence.context());
     }
 
@@ -385,7 +388,7 @@ final class DiskReaderTest {
     @Test
     void read_modeChanged_invalidatesCache() throws IOException {
         writeWal();
-        DiskReader reader = new DiskReader(LockTable.system(), System::nanoTime);
+        DiskReader reader = newReader(LockTable.system(), System::nanoTime);
         WalSummary before = readWal(reader).wal().orElseThrow();
         assertSame(before, readWal(reader).wal().orElseThrow());
         changeMode();
@@ -406,7 +409,7 @@ final class DiskReaderTest {
     void read_timeout_isNotCached() throws IOException {
         writeWal();
         long[] clock = {0, Duration.ofHours(1).toNanos()};
-        DiskReader reader = new DiskReader(LockTable.system(), () -> clock[0] += clock[1]);
+        DiskReader reader = newReader(LockTable.system(), () -> clock[0] += clock[1]);
         assertWalError("timed out", reader);
         clock[1] = 0;
         assertTrue(readWal(reader).wal().isPresent());
@@ -415,7 +418,7 @@ final class DiskReaderTest {
     @Test
     void read_walChangedOrLockedMidRead_reportsError() throws IOException {
         writeWal();
-        DiskReader changingReader = new DiskReader(LockTable.system(), () -> runMidRead(this::changeMode));
+        DiskReader changingReader = newReader(LockTable.system(), () -> runMidRead(this::changeMode));
         assertWalError("changed during the read", changingReader);
         assertTrue(readWal(changingReader).wal().isPresent());
 
@@ -425,13 +428,13 @@ final class DiskReaderTest {
         String lockEntry = "1: POSIX  ADVISORY  WRITE 77 %02x:%02x:%s 0 EOF\n"
                 .formatted(device >> 8 & 0xfff, device & 0xff, Files.getAttribute(segment, "unix:ino"));
         DiskReader lockingReader =
-                new DiskReader(new LockTable(table), () -> runMidRead(() -> Files.writeString(table, lockEntry)));
+                newReader(new LockTable(table), () -> runMidRead(() -> Files.writeString(table, lockEntry)));
         assertWalError("another process may be using it", lockingReader);
         Files.writeString(table, "");
         assertTrue(readWal(lockingReader).wal().isPresent());
         // An unreadable lock table is treated like a lock.
         Files.delete(table);
-        assertWalError("another process may be using it", new DiskReader(new LockTable(table), System::nanoTime));
+        assertWalError("another process may be using it", newReader(new LockTable(table), System::nanoTime));
     }
 
     private interface IoAction {

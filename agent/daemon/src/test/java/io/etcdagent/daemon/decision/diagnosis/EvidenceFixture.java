@@ -234,7 +234,7 @@ public final class EvidenceFixture {
     Evidence evidence() {
         return new Evidence(
                 new NodeIdentity("host1", "1", "etcd.service", "systemd", ManualCommands.systemd("etcd.service")),
-                new HealthObservation(cluster.cluster(), unit, unitFailure, NOW),
+                new HealthObservation(cluster.cluster().toBuilder().marks(new Marks(marks, Map.of())).build(), unit, unitFailure, NOW),
                 Optional.of(localMember()),
                 disk,
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
@@ -248,7 +248,6 @@ public final class EvidenceFixture {
                         Optional.empty(),
                         List.of(),
                         Optional.empty()),
-                new Marks(marks, Map.of()),
                 List.of());
     }
 

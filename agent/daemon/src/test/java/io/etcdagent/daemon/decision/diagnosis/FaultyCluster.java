@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
@@ -15,7 +16,6 @@ import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.PeerDialer;
 import io.etcdagent.daemon.observation.cluster.TestObserver;
@@ -202,8 +202,7 @@ final class FaultyCluster implements AutoCloseable {
                         faultyMember.unit(),
                         this::discoverMember,
                         Optional::empty,
-                        new DiskReader(LockTable.system(), System::nanoTime),
-                        () -> Marks.NONE)
+                        new DiskReader(new CachedWalReader(LockTable.system(), System::nanoTime), System::nanoTime))
                 .diagnose(
                         observation,
                         new Context(

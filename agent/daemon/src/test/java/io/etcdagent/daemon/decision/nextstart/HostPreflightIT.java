@@ -13,6 +13,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.etcd.client.ClusterId;
@@ -31,6 +32,7 @@ import io.etcdagent.daemon.observation.cluster.MemberCache;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.testing.TrustingLauncher;
+import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.systemd.Command;
@@ -159,6 +161,7 @@ final class HostPreflightIT {
                     Optional.empty(),
                     sandboxedDirectories,
                     launcher,
+                    new CachedWalReader(LockTable.system(), System::nanoTime),
                     new SystemTime());
         }
         return preflight.check(clusterView);
