@@ -36,6 +36,33 @@ scenario_advice_rolled_back_member_does_not_complete_quorum() {
         run_printed_step host3 'ctl recover' && assert restore_cluster_state && assert has_keys host3 /advice/acknowledged/ 5
 }
 
+# No agent can tell that host2 was restored, but the operator can. A start there would elect a leader without the writes.
+scenario_advice_restored_host_starts_last() {
+    restore_host_while_others_are_down && assert await 20 prints_step 'ctl start' host2 diagnose || return 1
+    if [[ $(printed_steps) = *'If this host was restored'* ]]; then
+        run_printed_step host2 'If this host was restored'
+    else
+        run_printed_step host2
+    fi
+    assert has_keys host3 /advice/acknowledged/ 20 && assert await 30 prints_step 'ctl recover' host2 diagnose &&
+        assert await 30 for_each_host has_rollback_gauge host2 1 && run_printed_step host2 'ctl recover' &&
+        assert await 30 for_each_host has_rollback_gauge host2 0 && assert restore_cluster_state && assert has_keys host2 /advice/acknowledged/ 20
+}
+
+# As at a boot, nobody asks the agent.
+scenario_advice_only_copy_of_lost_writes_is_kept() {
+    local name steps
+    restore_host_while_others_are_down && assert on_host host2 systemctl start --no-block etcd &&
+        assert await 30 prints_step accept-rollback host1 diagnose || return 1
+    steps=$output
+    [[ $(printed_steps | head -n 1) = *'run on host2 and host3: systemctl stop etcd'* ]] || fail "the first step does not keep the writes: $output" || return 1
+    run_printed_step host1 && run_on_terminal host3 'systemctl stop etcd' && output=$steps &&
+        consent=host1,host2,host3 run_printed_step host1 'ctl rebuild' || return 1
+    steps=$output
+    for name in host2 host3; do output=$steps && consent=$name run_printed_step "$name" 'ctl join' || return 1; done
+    assert restore_cluster_state && assert has_keys host3 /advice/acknowledged/ 20
+}
+
 scenario_advice_pasting_cannot_split_cluster() {
     local name pid
     name=$(first_follower)
@@ -313,6 +340,25 @@ etcd_has_logged() { on_host "$1" journalctl -u etcd --no-pager -n 200 | grep -F 
 
 # A leader would otherwise try for seconds to hand over to members that are stopping too.
 kill_etcd() { on_host "$1" sh -c 'systemctl stop --no-block etcd; systemctl kill -s KILL etcd; systemctl stop etcd; systemctl reset-failed'; }
+
+# host1 and host2 acknowledge writes that host3 lacks, and go down. host2 then gets its older disk back, with the agent's files.
+restore_host_while_others_are_down() {
+    local key
+    key=/etcd-agent/high-water/$(member_id host2)
+    assert make_leader host1 && assert on_host host2 sh -ec 'systemctl stop etcd-agent; systemctl stop etcd
+        cp -a /var/lib/etcd /var/lib/old-disk; cp -a /var/lib/etcd-agent /var/lib/old-agent; systemctl start etcd etcd-agent' &&
+        assert await 60 member_is_healthy host2 && assert kill_etcd host3 && assert write_keys host1 /advice/acknowledged 20 &&
+        assert await_high_water_mark "$(status_field host1 raftIndex)" host2 || return 1
+    # An agent publishes its mark at most once a minute, and when it starts.
+    assert etcdctl_with_long_timeout host1 del "$key" >/dev/null && assert on_host host2 systemctl restart etcd-agent &&
+        assert await 30 has_keys host1 "$key" 1 &&
+        assert kill_etcd host2 && assert on_host host2 systemctl stop etcd-agent && assert kill_etcd host1 &&
+        assert replace_directory host2 /var/lib/etcd /var/lib/old-disk && assert replace_directory host2 /var/lib/etcd-agent /var/lib/old-agent &&
+        assert on_host host2 systemctl start etcd-agent && assert on_host host3 systemctl start --no-block etcd && assert await 60 agent_responds host2
+}
+
+# has_rollback_gauge MEMBER VALUE HOST
+has_rollback_gauge() { api "$3" /metrics | grep -x "etcd_agent_member_rolled_back{member=\"$1\",.*} $2" >/dev/null; }
 
 # await_high_water_mark INDEX HOST
 await_high_water_mark() {

@@ -532,8 +532,8 @@ class AdviceSimulationTest {
             cluster.write(cluster.host1, 2 * LOST_WRITES);
 
             assertEquals(
-                    "etcd-agentctl accept-rollback",
-                    cluster.advice(cluster.host3).get(0));
+                    List.of("systemctl stop etcd.service", "etcd-agentctl rebuild", "etcd-agentctl accept-rollback"),
+                    cluster.advice(cluster.host3));
             cluster.run(cluster.host3, "start", Outcome.REFUSED);
         });
     }

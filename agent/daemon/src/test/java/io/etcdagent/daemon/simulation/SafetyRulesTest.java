@@ -310,8 +310,7 @@ class SafetyRulesTest {
                     "lost writes make the verdict unhealthy",
                     Simulation.CLUSTER_ROLLBACK,
                     new Mutation("observation/rollback/RollbackDetector", "checkForLostWrites(observation, list);", ""),
-                    new Mutation(
-                            "observation/rollback/RollbackDetector", "!rollback.isBehind()", "true")),
+                    new Mutation("observation/rollback/RollbackDetector", "!rollback.isBehind()", "true")),
             new Rule(
                     "an accepted rollback is no longer reported",
                     Simulation.CLUSTER_ROLLBACK,

@@ -199,12 +199,29 @@ public final class RepairPlanner {
             // An interrupted membership change waits for a quorum, which may need this member.
             return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN
                     ? AWAIT
-                    : Plan.of(RepairAction.START, startUnit("To start etcd"));
+                    : startUnlessRestored(startUnit("To start etcd"));
         }
         // The agent operates only on a member that it has seen.
+        return startUnlessRestored(
+                state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
+    }
+
+    /** A restore of the whole host also restores the agent's mark, so without a quorum only the operator can know of it. */
+    private Plan startUnlessRestored(NextStep start) {
+        List<Member> stopped = otherVoters().stream()
+                .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
+                .toList();
+        if (stopped.isEmpty() || !target.couldElectLeaderWithoutWrites()) {
+            return Plan.of(RepairAction.START, start);
+        }
         return Plan.of(
                 RepairAction.START,
-                state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
+                start.withPurpose("Unless this host was restored from a snapshot, start the member"),
+                Steps.START
+                        .withPurpose(
+                                "If this host was restored, its vote could erase writes. To start the others first")
+                        .on(hosts(stopped))
+                        .optional());
     }
 
     private NextStep startUnit(String purpose) {
@@ -490,8 +507,10 @@ public final class RepairPlanner {
 
     private Plan resolveLostWrites() {
         NextStep accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
-        if (state.uniqueWrites().level() == Level.CERTAIN
-                || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
+        if (state.uniqueWrites().level() == Level.CERTAIN) {
+            return keepLocalWritesOr(accept.withPurpose("To give them up and continue with the restored data instead"));
+        }
+        if (target.mayLackLocalWrites() && state.data() == Data.USABLE) {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, accept).or(keepLocalWrites());
         }
         List<Member> down =
@@ -502,9 +521,14 @@ public final class RepairPlanner {
                         .or(accept);
     }
 
+    /** This host may have the only copy of acknowledged writes, so the step that gives them up comes last. */
+    private Plan keepLocalWritesOr(NextStep discard) {
+        return new Plan(RepairAction.CHOOSE_CLUSTER, keepLocalWrites()).or(discard);
+    }
+
     private List<NextStep> keepLocalWrites() {
         return List.of(
-                new NextStep("To keep this member's writes instead, and lose the cluster's later ones", commands.stop())
+                new NextStep("To keep this member's writes, and lose the cluster's later ones", commands.stop())
                         .on(hosts(target.servingVoters()))
                         .optional(),
                 Steps.rebuild("Once those members are stopped, run on this host", Optional.empty())
@@ -621,6 +645,10 @@ public final class RepairPlanner {
         Plan plan = needsJoin()
                 ? Plan.of(RepairAction.JOIN, withConsent(join))
                 : Plan.of(RepairAction.RECOVER, withConsent(Steps.RECOVER));
+        // Unlike a removal or a successor, a rollback of the others that no agent has noticed was nobody's decision.
+        if (state.uniqueWrites().level() == Level.CERTAIN && state.membership() == Membership.LISTED && !needsJoin()) {
+            return keepLocalWritesOr(withConsent(Steps.RECOVER));
+        }
         // Reinstalled hosts bootstrap an empty cluster, which looks like a successor.
         if (state.uniqueWrites().level() == Level.CERTAIN
                 || (state.uniqueWrites().level() == Level.POSSIBLE

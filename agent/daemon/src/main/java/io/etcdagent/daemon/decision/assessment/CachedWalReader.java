@@ -89,7 +89,8 @@ public final class CachedWalReader {
     /** Returns attributes that change when a file is written or replaced, or its owner changes. */
     private static Map<Path, Map<String, Object>> fingerprints(MemberFiles files) throws IOException {
         Map<Path, Map<String, Object>> fingerprints = new HashMap<>();
-        for (Path directory : Files.notExists(files.snap()) ? List.of(files.wal()) : List.of(files.wal(), files.snap())) {
+        for (Path directory :
+                Files.notExists(files.snap()) ? List.of(files.wal()) : List.of(files.wal(), files.snap())) {
             try (Stream<Path> entries = Files.list(directory)) {
                 for (Path file : entries.toList()) {
                     fingerprints.put(file, fingerprint(file));

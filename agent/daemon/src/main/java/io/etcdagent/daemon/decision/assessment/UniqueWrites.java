@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
 import io.etcdagent.datadir.wal.WalWrites;
 import java.util.List;
 import java.util.Optional;
@@ -112,6 +113,17 @@ public record UniqueWrites(Level level, String evidence) {
 
     private static UniqueWrites compareLogs(DataContents data, boolean stopped, Target target) {
         ClusterView cluster = target.view();
+        long lastTerm = data.log().map(WalWrites::lastTerm).orElse(0L);
+        // The cluster soon overtakes the writes that it has lost, so this compares with its position when the loss was
+        // found. A member that has followed it since has entries of a later term, unless the lost term was reused.
+        Loss loss = cluster.dataLoss().lostWrites().orElse(null);
+        if (loss != null
+                && cluster.mayLackLocalWrites()
+                && data.commitIndex() > loss.actual().index()
+                && lastTerm <= loss.expected().term()) {
+            return certain("it has committed index " + data.commitIndex() + ", and the cluster went back to "
+                    + loss.actual().index());
+        }
         if (data.commitIndex() > target.max(MemberStatus::raftIndex)) {
             String reason = "it has committed index " + data.commitIndex() + ", and the cluster only "
                     + target.max(MemberStatus::raftIndex);
@@ -122,7 +134,6 @@ public record UniqueWrites(Level level, String evidence) {
             return possible("the other members have lost acknowledged writes");
         }
         long term = target.max(MemberStatus::raftTerm);
-        long lastTerm = data.log().map(WalWrites::lastTerm).orElse(0L);
         if (lastTerm > term) {
             return possible("its log has entries of a later term");
         }

@@ -113,16 +113,7 @@ public final class Diagnostics {
         boolean checkDatabase = mayBeDatabaseCrash(invocation);
         Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, etcdDown, checkDatabase));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
-        return new Evidence(
-                node,
-                observation,
-                member,
-                disk,
-                log,
-                change,
-                lastOperation.get(),
-                context,
-                skippedChecks);
+        return new Evidence(node, observation, member, disk, log, change, lastOperation.get(), context, skippedChecks);
     }
 
     private static boolean mayBeDatabaseCrash(InvocationLog invocation) {

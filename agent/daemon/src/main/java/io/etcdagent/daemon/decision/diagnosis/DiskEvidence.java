@@ -147,7 +147,8 @@ record DiskEvidence(
             // A leader sends a member only a commit index that the member has acknowledged.
             MemberId member = evidence.localId().orElse(MemberId.NONE);
             Mark end = new Mark(summary.lastReplayedTerm(), summary.lastReplayedIndex(), "");
-            if (!Rollback.judge(member, Optional.of(end), Marks.of(member, new Mark(0, commitIndex, ""))).isBehind()) {
+            if (!Rollback.judge(member, Optional.of(end), Marks.of(member, new Mark(0, commitIndex, "")))
+                    .isBehind()) {
                 return ConditionResult.unmet(message);
             }
             return summary.lastReplayedIndex() == lastIndex
@@ -274,7 +275,8 @@ record DiskEvidence(
     /** Met if the agents have detected a rollback, or if the WAL ends before one of the member's marks. */
     static ConditionResult rolledBack(Evidence evidence) {
         String caveat = rollbackClaim(evidence)
-                .map(claim -> " This is unverified: any client that can write " + claim.key() + " could have forged it.")
+                .map(claim ->
+                        " This is unverified: any client that can write " + claim.key() + " could have forged it.")
                 .orElse("");
         return ConditionResult.metIfPresent(describeRollback(evidence).map(message -> message + caveat));
     }
@@ -305,7 +307,8 @@ record DiskEvidence(
         return wal.flatMap(WalSummary::identity)
                 .map(owner -> new MemberId(owner.memberId()))
                 .filter(evidence::isLocal)
-                .map(member -> Rollback.judge(member, wal.flatMap(Mark::endOf), evidence.cluster().marks()))
+                .map(member -> Rollback.judge(
+                        member, wal.flatMap(Mark::endOf), evidence.cluster().marks()))
                 .orElse(Rollback.UNKNOWN);
     }
 

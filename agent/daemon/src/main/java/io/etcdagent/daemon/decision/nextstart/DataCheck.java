@@ -204,8 +204,7 @@ final class DataCheck {
         return Optional.of(expectedWal);
     }
 
-    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal)
-            throws IOException {
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal) throws IOException {
         Optional<Path> lastKnownWal = locateWal(expectedWal);
         if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();

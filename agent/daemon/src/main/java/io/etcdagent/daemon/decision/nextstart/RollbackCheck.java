@@ -11,7 +11,6 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
-import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Rollback;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.datadir.MemberFiles;
@@ -47,10 +46,7 @@ public final class RollbackCheck {
 
     /** Returns why the local member must not be started if it was rolled back, or empty if that would be safe. */
     public static Optional<PreflightFinding> findRisk(ClusterView cluster) {
-        // With two voters, the other one has every committed write.
-        boolean quorumIsUnanimous =
-                cluster.members().filter(list -> list.voters().size() <= 2).isPresent();
-        return cluster.quorum() == Quorum.SERVING || quorumIsUnanimous
+        return !cluster.couldElectLeaderWithoutWrites()
                 ? Optional.empty()
                 : Optional.of(new PreflightFinding(
                         Kind.MEMBER_ROLLED_BACK,

@@ -118,7 +118,8 @@ public record ClusterView(
             Optional<HighWaterMarks.Loss> lostWrites,
             List<String> unsupportedKeys) {
 
-        public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty(), Optional.empty(), List.of());
+        public static final DataLoss NONE =
+                new DataLoss(Map.of(), Map.of(), Optional.empty(), Optional.empty(), List.of());
 
         /** Returns a message that describes the first unsupported key, if any. */
         public Optional<String> describeUnsupportedKey() {
@@ -377,6 +378,15 @@ public record ClusterView(
         return dataLoss.cluster().isPresent()
                 && quorum() == Quorum.SERVING
                 && localMember().filter(member -> !isServing(member)).isPresent();
+    }
+
+    /**
+     * Returns whether the vote of a rolled-back member could elect a leader that lacks acknowledged writes. Of two
+     * voters, the other one has every committed write.
+     */
+    public boolean couldElectLeaderWithoutWrites() {
+        return quorum() != Quorum.SERVING
+                && members.filter(list -> list.voters().size() <= 2).isEmpty();
     }
 
     /** Returns each other cluster once, although it may be live at several endpoints. */

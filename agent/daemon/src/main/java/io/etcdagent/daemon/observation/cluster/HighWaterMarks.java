@@ -239,7 +239,9 @@ public final class HighWaterMarks {
         public Marks marks() {
             return rollbacks.stream()
                     .map(Loss::toMarks)
-                    .reduce(memberId == null ? Marks.NONE : Marks.of(MemberId.parse(memberId), localMark), Marks::merge);
+                    .reduce(
+                            memberId == null ? Marks.NONE : Marks.of(MemberId.parse(memberId), localMark),
+                            Marks::merge);
         }
 
         public boolean reportsRollbackOf(MemberId member) {

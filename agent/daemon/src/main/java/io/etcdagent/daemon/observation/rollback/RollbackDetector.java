@@ -353,7 +353,11 @@ public final class RollbackDetector implements AutoCloseable {
             Optional.ofNullable(loss.claimedIn()).ifPresent(key -> claims.put(id, new Claim(loss.expected(), key)));
         }
         return new DataLoss(
-                Map.copyOf(members), Map.copyOf(claims), lostWrites.map(Loss::describeClusterLoss), lostWrites, unsupportedKeys);
+                Map.copyOf(members),
+                Map.copyOf(claims),
+                lostWrites.map(Loss::describeClusterLoss),
+                lostWrites,
+                unsupportedKeys);
     }
 
     /**
@@ -776,7 +780,8 @@ public final class RollbackDetector implements AutoCloseable {
         return reportedRollback(id, record)
                 .or(() -> raftStart()
                         .filter(start -> isEarlierInvocation)
-                        .flatMap(start -> findRollback(start, Marks.of(id, new Claim(record.localMark(), store.key(id))))));
+                        .flatMap(start ->
+                                findRollback(start, Marks.of(id, new Claim(record.localMark(), store.key(id))))));
     }
 
     /** Returns whether the latest invocation has been checked for a rollback. */

@@ -234,7 +234,13 @@ public final class EvidenceFixture {
     Evidence evidence() {
         return new Evidence(
                 new NodeIdentity("host1", "1", "etcd.service", "systemd", ManualCommands.systemd("etcd.service")),
-                new HealthObservation(cluster.cluster().toBuilder().marks(new Marks(marks, Map.of())).build(), unit, unitFailure, NOW),
+                new HealthObservation(
+                        cluster.cluster().toBuilder()
+                                .marks(new Marks(marks, Map.of()))
+                                .build(),
+                        unit,
+                        unitFailure,
+                        NOW),
                 Optional.of(localMember()),
                 disk,
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
