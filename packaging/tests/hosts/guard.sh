@@ -54,6 +54,53 @@ scenario_guard_passes_stop_and_cancels_restart_that_costs_quorum() {
         assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert on_host host1 systemctl start etcd && assert await 30 guard_is_active host1
 }
 
+# Such a member still answers status requests, and names its leader.
+scenario_guard_quorum_with_hung_follower() {
+    assert for_each_host enable_guard && assert make_leader host1 && delay_syncs host3 200s && assert await 20 fails_reads host3 &&
+        assert restart_is_canceled host1 && assert guard_reports host1 'cannot serve linearizable reads' && stop_fault && assert no_write_was_lost
+}
+
+# The former leader goes on to report itself as the leader.
+scenario_guard_quorum_with_hung_leader() {
+    assert for_each_host enable_guard && assert make_leader host3 && delay_syncs host3 200s && assert await 20 fails_reads host3 &&
+        assert await 20 member_is_healthy host2 && assert restart_is_canceled host2 && stop_fault && assert no_write_was_lost
+}
+
+# host3 hears the leader, but its replies are lost.
+scenario_guard_quorum_with_mute_follower() {
+    assert for_each_host enable_guard && assert make_leader host1 && assert drop_packets host1 host3 tcp dport 2380 &&
+        assert await 20 fails_reads host3 && assert restart_is_canceled host2 && assert flush_firewall host3 && assert no_write_was_lost
+}
+
+# Every member serves, but only through host1.
+scenario_guard_quorum_with_separated_followers() {
+    local term
+    assert for_each_host enable_guard && assert make_leader host1 && term=$(raft_term host1) &&
+        assert drop_packets host2 host3 && assert drop_packets host3 host2 && assert await 20 health_mentions host1 'cannot tolerate' &&
+        assert exits_with 5 ctl host1 health && assert output_contains 'no connection between' &&
+        assert api_reports host1 /metrics 'etcd_agent_cluster_failure_tolerance_members 0' || return 1
+    assert exits_with 3 ctl host1 stop --reason test && assert output_contains quorum-after-stop &&
+        assert exits_with 3 ctl host1 leave --dry-run && assert output_contains quorum-after-stop && assert restart_is_canceled host1 &&
+        assert [ "$(raft_term host1)" = "$term" ] && assert for_each_host flush_firewall && assert no_write_was_lost
+}
+
+# Only the connections that host2 makes are lost, so only its etcd notices. No agent is there to report it.
+scenario_guard_quorum_with_one_way_link() {
+    local term
+    assert enable_guard host1 && assert make_leader host1 && term=$(raft_term host1) &&
+        assert on_host host2 systemctl stop etcd-agent && assert on_host host3 systemctl stop etcd-agent &&
+        assert drop_packets host2 host3 tcp dport 2380 && assert await 20 health_mentions host1 'cannot tolerate' &&
+        assert exits_with 3 ctl host1 restart && assert [ "$(raft_term host1)" = "$term" ] || return 1
+    assert restart_is_canceled host1 && assert await 20 cluster_is_healthy && assert flush_firewall host3 &&
+        assert on_host host2 systemctl start etcd-agent && assert on_host host3 systemctl start etcd-agent && assert no_write_was_lost
+}
+
+# etcd takes five seconds to notice, so only the leadership transfer shows it.
+scenario_guard_quorum_with_link_just_lost() {
+    assert for_each_host enable_guard && assert make_leader host1 && assert drop_packets host2 host3 && assert restart_is_canceled host1 &&
+        assert await 20 cluster_is_healthy && assert flush_firewall host3 && assert no_write_was_lost
+}
+
 scenario_guard_staggers_restarts_without_lock() {
     local name since=$EPOCHREALTIME
     assert for_each_host enable_guard && assert set_alarm ACTIVATE NOSPACE && assert restart_all_in_turn NOSPACE &&
@@ -196,6 +243,15 @@ etcd_pids() { local name; for name in "${cluster_hosts[@]}"; do main_pid "$name"
 etcd_was_auto_restarted() { [ "$(on_host "$1" systemctl show -P NRestarts etcd)" != 0 ]; }
 break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
 repair_setting() { on_host "$1" sed -i /^ETCD_QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd; }
+
+fails_reads() { ! etcdctl_on "$1" --command-timeout 2s get /health-probe >/dev/null 2>&1; }
+raft_term() { etcdctl_with_long_timeout "$1" endpoint status -w fields | grep -m 1 RaftTerm; }
+
+# drop_packets FROM TO [MATCH…]: until flush_firewall TO. Unlike block_peer_port, it also affects established connections.
+drop_packets() {
+    in_network_of "$2" nft "add table inet test; add chain inet test in { type filter hook input priority 0; }
+        add rule inet test in ip saddr $(host_address "$1") ${*:3} drop"
+}
 
 # set_alarm ACTIVATE|DEACTIVATE TYPE: etcdctl cannot raise an alarm, but etcd's JSON gateway can.
 set_alarm() {

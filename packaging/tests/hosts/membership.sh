@@ -20,6 +20,27 @@ scenario_grow_and_shrink() {
     assert exits_with 0 ctl "$(leader_host)" remove "$dead" --yes && assert forget_member "$dead" && host_destroy "$dead"
 }
 
+# The observer does not watch the learner, which serves no linearizable reads.
+scenario_standby_learner() {
+    local pid voter=${cluster_hosts[0]}
+    expected_down=("${cluster_hosts[@]}")
+    assert create_spare_host && assert await 30 add_learner "$spare" &&
+        member_settings "$spare" "${cluster_hosts[@]}" "$spare" | sed s/STATE=new/STATE=existing/ >"$(host_root "$spare")/etc/default/etcd" &&
+        assert on_host "$spare" systemctl start etcd && assert await 30 api_reports "$spare" '/v1/health?fresh=true' '"learner":true' || return 1
+    await 10 agent_reports_healthy "$voter"
+    assert exits_with 0 ctl "$voter" health && assert await 30 agent_reports_healthy "$spare" && assert exits_with 0 ctl "$spare" health &&
+        pid=$(main_pid "$spare" etcd) && assert exits_with 0 ctl "$voter" rolling-restart --settle 0 && assert [ "$(main_pid "$spare" etcd)" != "$pid" ] &&
+        assert exits_with 0 ctl "$voter" defragment --cluster --dry-run || return 1
+    # etcd allows no second learner.
+    voter=$(first_follower)
+    assert on_host "$voter" sh -c "systemctl stop etcd && rm -r $(data_directory)/member" &&
+        assert exits_with 0 ctl "$voter" recover --yes --settle 0 && assert await_idle_cluster || return 1
+    # A rollout takes no override for this gate.
+    assert on_host "$spare" systemctl stop etcd && assert exits_with 3 ctl "$voter" rolling-restart &&
+        assert output_contains no-learner-joining && assert output_lacks overrid &&
+        assert exits_with 0 ctl "$voter" remove "$spare" --yes && host_destroy "$spare"
+}
+
 scenario_replace_dead_host() {
     local dead
     dead=$(first_follower)
@@ -85,6 +106,7 @@ scenario_etcd_outlives_unit() {
 }
 
 client_url() { printf 'https://%s:2379\n' "$(host_address "$1")"; }
+add_learner() { etcdctl_with_long_timeout "${cluster_hosts[0]}" member add "$1" --learner --peer-urls "https://$(host_address "$1"):2380" >/dev/null 2>&1; }
 health_mentions() { [[ $(ctl "$1" health 2>&1) = *"$2"* ]]; }
 
 # create_spare_host [bootstrapped]: boots a host with an agent, and stores its name in $spare. Starting its etcd

@@ -170,7 +170,7 @@ main() {
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
-    [[ ${selected[*]} != *incident_* ]] || require nft strace
+    [[ ${selected[*]} != *@(incident_|guard_quorum_)* ]] || require nft strace
     [[ ${selected[*]} != *power_cuts_* ]] || { require mkfs.ext4 && host_disks=ext4; }
     [ "$host_release" != trixie ] || host_packages+=("${container_packages[@]}")
     setup_cluster "$version" "$layout" "$count"

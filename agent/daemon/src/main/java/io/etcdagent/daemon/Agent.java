@@ -70,6 +70,7 @@ import io.etcdagent.daemon.observation.cluster.PeerDialer;
 import io.etcdagent.daemon.observation.cluster.RecentEvents;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
+import io.etcdagent.daemon.observation.resources.LinkProbe;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.ClusterObserver;
@@ -242,7 +243,7 @@ public final class Agent implements AutoCloseable {
                 () -> assessor.examine(operations.intent()),
                 registry::lease,
                 time);
-        guard = new Guard(services.localEtcd(), cluster.health(), services.coordination(), operations, time);
+        guard = new Guard(services, cluster.health(), operations, time);
         rollouts = newRollouts();
         defragmentScheduler = config.defragmentWindow()
                 .map(window -> new DefragmentScheduler(window, rollouts, cluster::latestView, time));
@@ -266,6 +267,8 @@ public final class Agent implements AutoCloseable {
                 new PeerDialer(this::settings, platform.network(), time),
                 host.probeExecutor(),
                 time);
+        LinkProbe links =
+                new LinkProbe(platform.network().newHttpClient(host.tls(), time::nanos), host.probeExecutor(), time);
         RecentEvents events = new RecentEvents(host.unit());
         // These steps complete each health check, in this order.
         cluster.health()
@@ -277,6 +280,7 @@ public final class Agent implements AutoCloseable {
                         (view, unit, onDemand) -> rollbacks.withMarks(view),
                         (view, unit, onDemand) -> switchToRestoredCluster(otherClusters.annotate(view)),
                         newConnections::apply,
+                        (view, unit, onDemand) -> links.apply(view, onDemand),
                         (view, unit, onDemand) -> events.apply(
                                 view, unit, cluster.sharedState().disruption().state()),
                         (view, unit, onDemand) -> findings.annotate(view.withFindings(hostFindings(view)), unit),

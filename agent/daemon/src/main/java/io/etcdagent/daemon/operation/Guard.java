@@ -4,8 +4,10 @@ import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
@@ -94,6 +96,7 @@ public final class Guard {
     private record FirstSeen(long createRevision, long nanos) {}
 
     private final LocalEtcd localEtcd;
+    private final EtcdConnections connections;
     private final HealthMonitor health;
     private final Coordination coordination;
     private final Operations operations;
@@ -106,11 +109,11 @@ public final class Guard {
 
     private volatile FirstSeen recordSeen = new FirstSeen(0, 0);
 
-    public Guard(
-            LocalEtcd localEtcd, HealthMonitor health, Coordination coordination, Operations operations, Time time) {
-        this.localEtcd = localEtcd;
+    public Guard(OperationServices services, HealthMonitor health, Operations operations, Time time) {
+        this.localEtcd = services.localEtcd();
+        this.connections = services.connections();
         this.health = health;
-        this.coordination = coordination;
+        this.coordination = services.coordination();
         this.operations = operations;
         this.time = time;
     }
@@ -120,8 +123,9 @@ public final class Guard {
         long checkStart = time.nanos() - health.timeSinceProgress().toNanos();
         Map<MemberId, Long> down = new HashMap<>();
         cluster.observations().stream()
-                .filter(observation -> !GuardPolicy.isUp(observation))
-                .map(observation -> observation.member().id())
+                .map(MemberObservation::member)
+                .filter(member -> GuardPolicy.isDown(cluster, member))
+                .map(Member::id)
                 .forEach(id -> down.put(id, downSince.getOrDefault(id, checkStart)));
         downSince = down;
         if (record instanceof CachedDisruption.State.Present present
@@ -163,16 +167,24 @@ public final class Guard {
         int attempts = 0;
         String lockFailure = null;
         Action previous = null;
+        Optional<LeadershipTransfer> transfer = Optional.empty();
         Deadline deadline = time.after(REQUEST_TIMEOUT);
         while (!deadline.isExpired()) {
             Ruling ruling = evaluate(request, preflight, attempts < MAX_LOCK_ATTEMPTS ? null : lockFailure);
             if (ruling.action() == Action.LOCK) {
                 attempts++;
                 lockFailure = acquireRecord(request.job(), requestedBy).orElse(null);
-                if (lockFailure == null && othersStillHaveQuorum()) {
-                    return ruling;
+                if (lockFailure == null && othersKeepQuorum(recentView())) {
+                    // Only a new leader puts the links between the others to use, so they are checked again.
+                    transfer = transferLeadership();
+                    if (transfer.isEmpty() || othersKeepQuorum(health.refreshOrUnknown().cluster())) {
+                        return ruling;
+                    }
                 }
             } else if (ruling.delay().isZero() || ruling.action() == previous) {
+                if (ruling.action() == Action.CANCEL) {
+                    transfer.ifPresent(made -> made.revert(connections));
+                }
                 return ruling;
             } else if (ruling.delay().compareTo(MAX_DELAY) > 0 && !request.lastAttempt()) {
                 return new Ruling(Action.WAIT, ruling.reason() + " This member's turn has not come yet.");
@@ -184,11 +196,12 @@ public final class Guard {
     }
 
     /** If a member fails after the operation's last check, its timeouts delay the result until that check is stale. */
-    private boolean othersStillHaveQuorum() {
-        ClusterView cluster = (health.age(health.latest()).compareTo(MAX_CHECK_AGE) > 0
-                        ? health.refreshOrUnknown()
-                        : health.latest())
+    private ClusterView recentView() {
+        return (health.age(health.latest()).compareTo(MAX_CHECK_AGE) > 0 ? health.refreshOrUnknown() : health.latest())
                 .cluster();
+    }
+
+    private boolean othersKeepQuorum(ClusterView cluster) {
         return cluster.members().isPresent()
                 && newPolicy(time.nanos(), cluster)
                         .findQuorumLoss(Optional.empty())
@@ -312,28 +325,29 @@ public final class Guard {
             case CANCEL -> refuse(job, ruling.reason());
             case PASS -> allow(job, " without the restart lock.", ruling.reason());
             case STAGGER -> allow(job, " without the restart lock, in this member's time slot.", ruling.reason());
-            case LOCK -> {
-                transferLeadership();
-                yield allow(job, ".", "The other members wait until this one is healthy again.");
-            }
+            case LOCK -> allow(job, ".", "The other members wait until this one is healthy again.");
         };
     }
 
-    /** A failure does not hold the job back, because etcd also transfers the leadership when it stops. */
-    private void transferLeadership() {
+    /**
+     * Returns the transfer, or empty if this member does not lead. A failure does not hold the job back, because etcd
+     * also transfers the leadership when it stops.
+     */
+    private Optional<LeadershipTransfer> transferLeadership() {
         ClusterView cluster = health.latest().cluster();
-        Optional<MemberObservation> target = cluster.localId()
+        Optional<LeadershipTransfer> transfer = cluster.localId()
                 .filter(id -> cluster.observation(id)
                         .filter(MemberObservation::isLeader)
                         .isPresent())
-                .flatMap(id -> SafeStop.selectNewLeader(cluster, id));
+                .flatMap(id -> LeadershipTransfer.plan(cluster, id));
         try {
-            if (target.isPresent()) {
-                localEtcd.connection().moveLeader(target.get().member().id(), TRANSFER_TIMEOUT);
+            if (transfer.isPresent()) {
+                localEtcd.connection().moveLeader(transfer.get().target().id(), TRANSFER_TIMEOUT);
             }
         } catch (EtcdException e) {
             log.warn("Cannot transfer leadership: {}", e.getMessage());
         }
+        return transfer;
     }
 
     private GuardResponse allow(Job job, String manner, String reason) {

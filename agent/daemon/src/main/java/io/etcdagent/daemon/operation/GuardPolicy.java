@@ -9,6 +9,8 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.OperationKind;
@@ -18,7 +20,9 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  * job belongs to another program and would run without the agent.
  *
  * @param local the member that the job stops, or {@link MemberId#NONE} if it is unknown
- * @param downtimes for how long this agent has seen each member that is not {@link #isUp up} in that state
+ * @param downtimes for how long this agent has seen each member that {@link #isDown is down} in that state
  */
 record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> downtimes) {
 
@@ -91,14 +95,13 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         }
     }
 
-    /** Returns whether the member follows a leader, or rejects this agent, which etcd does only once it is ready. */
-    static boolean isUp(MemberObservation member) {
-        return member.rejectsAgent()
-                || member.status().filter(status -> !status.leader().isNone()).isPresent();
+    /** Returns whether the member is not ready, or is proven to take no part in the quorum. */
+    static boolean isDown(ClusterView cluster, Member member) {
+        return !isReady(cluster, member) || RemainingQuorum.of(cluster).works(member) == Answer.NO;
     }
 
-    private boolean isUp(MemberId id) {
-        return cluster.observation(id).filter(GuardPolicy::isUp).isPresent();
+    private static boolean isReady(ClusterView cluster, Member member) {
+        return cluster.observation(member.id()).filter(MemberObservation::isReady).isPresent();
     }
 
     /** Returns the ruling for a job that cannot make things worse. The other methods require that there is none. */
@@ -121,7 +124,8 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         if (cluster.quorum() == Quorum.LOST) {
             return pass("The cluster has no quorum.", Duration.ZERO);
         }
-        if (isUp(local)) {
+        // A member that only fails its reads may still vote, so it takes its turn like any other.
+        if (isReady(cluster, member)) {
             return Optional.empty();
         }
         boolean certain = cluster.liveness(member) == Liveness.DEAD || !isDownForLessThan(local, ELECTION_DELAY);
@@ -173,24 +177,22 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     }
 
     /**
-     * Returns why the other voters would have no quorum, or empty if they would.
+     * Returns the proof that the other voters would have no quorum, or empty if there is none.
      *
      * @param inProgress an operation whose member may stop at any moment
      */
     Optional<String> findQuorumLoss(Optional<Disruption> inProgress) {
-        // One serving voter proves a quorum. If the agent sees none, the client ports of live members are hidden from
-        // it.
-        boolean hidden = !cluster.servingVoters().isEmpty()
-                && members().voters().stream().filter(voter -> isUp(voter.id())).count()
-                        < members().quorum();
-        List<Member> missing = otherVoters().stream()
-                .filter(voter -> (hidden ? cluster.liveness(voter) != Liveness.ALIVE : !isUp(voter.id()))
-                        || inProgress.stream().anyMatch(record -> isFor(record, voter.id())))
-                .toList();
-        return otherVoters().size() - missing.size() >= members().quorum()
-                ? Optional.empty()
-                : Optional.of("The cluster would lose its quorum. "
-                        + missing.stream().map(this::describeDown).collect(Collectors.joining(" ")));
+        Predicate<Member> stopping = voter -> inProgress.stream().anyMatch(record -> isFor(record, voter.id()));
+        RemainingQuorum others = RemainingQuorum.of(cluster).without(local).without(stopping);
+        if (others.answer() != Answer.NO) {
+            return Optional.empty();
+        }
+        Stream<String> missing = otherVoters().stream()
+                .filter(voter -> stopping.test(voter) || others.works(voter) == Answer.NO)
+                .map(this::describeDown);
+        Stream<String> lostLinks = others.lostLinks().map(link -> link.describeWithSource(cluster));
+        return Optional.of("The cluster would lose its quorum. "
+                + Stream.concat(missing, lostLinks).collect(Collectors.joining(" ")));
     }
 
     /**
@@ -202,7 +204,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
                 || record.kind() == OperationKind.REBOOT_LOCK
                 || (record.kind() == OperationKind.RESTART && record.phase() == Phase.HOOK);
         // The record of a member that stays up belongs to an agent that cannot remove it.
-        boolean up = otherVoters().stream().anyMatch(voter -> isFor(record, voter.id()) && isUp(voter.id()));
+        boolean up = otherVoters().stream().anyMatch(voter -> isFor(record, voter.id()) && !isDown(cluster, voter));
         Duration timeout = up && record.kind() == OperationKind.GUARD ? RESTART_TIMEOUT : REBOOT_TIMEOUT;
         return outlastsLock && age.compareTo(timeout) < 0;
     }
@@ -210,7 +212,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     /** A restarting etcd closes its ports only briefly, and then listens without responding until it is ready. */
     private boolean mayBeRestarting(Member voter, Job job) {
         Duration restartTimeout = cluster.liveness(voter) == Liveness.ALIVE ? UNRECORDED_START_TIMEOUT : SLOW_SLOT;
-        return !isUp(voter.id()) && isDownForLessThan(voter.id(), job == Job.REBOOT ? REBOOT_TIMEOUT : restartTimeout);
+        return isDown(cluster, voter) && isDownForLessThan(voter.id(), job == Job.REBOOT ? REBOOT_TIMEOUT : restartTimeout);
     }
 
     /**
@@ -228,7 +230,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
 
     /** Returns whether each observation has to wait several seconds for a member that does not respond. */
     private boolean isObservationSlow() {
-        return cluster.observations().stream().anyMatch(member -> !isUp(member) && member.liveness() != Liveness.DEAD);
+        return cluster.observations().stream().anyMatch(member -> isDown(cluster, member.member()) && member.liveness() != Liveness.DEAD);
     }
 
     private boolean isDownForLessThan(MemberId id, Duration limit) {

@@ -13,6 +13,8 @@ import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -82,7 +84,7 @@ public final class MemberRemoval {
             throw new EtcdException(EtcdException.Kind.REFUSED, "the remaining voters would have no quorum");
         }
         Optional<MemberObservation> leader = cluster.observation(member).filter(MemberObservation::isLeader);
-        Optional<MemberObservation> successor = SafeStop.selectNewLeader(cluster, member);
+        Optional<MemberObservation> successor = RemainingQuorum.of(cluster).without(member).bestLeader();
         if (leader.isPresent() && successor.isPresent()) {
             connections
                     .get(leader.get().endpoint().orElseThrow())
@@ -98,7 +100,7 @@ public final class MemberRemoval {
             return false;
         }
         MemberList remaining = cluster.members().get().without(member);
-        return remaining.voters().stream().filter(cluster::isServing).count() >= remaining.quorum();
+        return RemainingQuorum.of(cluster, remaining).ignoringDataLoss().answer() == Answer.YES;
     }
 
     /**
@@ -120,7 +122,11 @@ public final class MemberRemoval {
 
     /** Describes the consequences of a removal. The view may be from before or after the removal. */
     public static List<String> describeImpact(ClusterView cluster, MemberId member) {
-        String tolerance = cluster.failureToleranceWithout(member).describe();
+        String tolerance = cluster.members()
+                .map(list -> RemainingQuorum.of(cluster, list.without(member)))
+                .orElse(RemainingQuorum.of(cluster))
+                .failureTolerance()
+                .describe();
         return List.of(
                 cluster.find(member).isPresent()
                         ? "Without this member, " + Character.toLowerCase(tolerance.charAt(0)) + tolerance.substring(1)

@@ -7,7 +7,6 @@ import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.ContentionException;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
@@ -22,7 +21,6 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -67,6 +65,9 @@ public final class SafeStop {
     private final EtcdConnections connections;
 
     private RestartLock.@Nullable Claim claim;
+
+    /** The leadership transfer that this operation has made, if any. */
+    private @Nullable LeadershipTransfer transfer;
 
     /** The deadline for stopping etcd, or null if the rescue timer has not been armed. */
     private @Nullable Deadline stopDeadline;
@@ -192,40 +193,32 @@ public final class SafeStop {
             run.reportProgress(node.label() + " is not the leader");
             return;
         }
-        MemberObservation target = selectNewLeader(cluster, node.member()).orElse(null);
-        if (target == null) {
+        LeadershipTransfer planned = LeadershipTransfer.plan(cluster, node.member()).orElse(null);
+        if (planned == null) {
             run.reportProgress("no other voter can become the leader; continuing because an outage is allowed");
             return;
         }
-        String targetLabel = target.member().label();
+        String targetLabel = planned.target().label();
         try {
-            localEtcd.connection().moveLeader(target.member().id(), TRANSFER_TIMEOUT);
+            localEtcd.connection().moveLeader(planned.target().id(), TRANSFER_TIMEOUT);
         } catch (EtcdException e) {
             throw OperationAbortedException.failed(
                     Notice.of("Cannot transfer leadership to " + targetLabel + ": " + e.getMessage())
                             .withDetail("Retry when the cluster is stable."),
                     e);
         }
-        awaitConfirmation(target);
+        awaitConfirmation(planned);
+        transfer = planned;
         run.reportProgress("leadership transferred to " + targetLabel);
     }
 
-    /** Returns the healthy voter with the highest applied index, excluding the member that is to be stopped. */
-    static Optional<MemberObservation> selectNewLeader(ClusterView cluster, MemberId excluded) {
-        return cluster.observations().stream()
-                .filter(candidate -> !candidate.member().id().equals(excluded))
-                .filter(candidate -> !candidate.member().learner() && candidate.isHealthy())
-                .max(Comparator.comparingLong(candidate ->
-                        candidate.status().map(MemberStatus::raftAppliedIndex).orElse(0L)));
-    }
-
-    private void awaitConfirmation(MemberObservation target) throws OperationAbortedException, InterruptedException {
-        EtcdConnection connection = connections.get(target.endpoint().orElseThrow());
+    private void awaitConfirmation(LeadershipTransfer planned) throws OperationAbortedException, InterruptedException {
+        EtcdConnection connection = connections.get(planned.endpoint());
         Optional<String> error = run.poller(LEADER_POLL_INTERVAL)
                 .poll(run.time().after(TRANSFER_TIMEOUT), () -> checkLeaderChanged(connection), Optional::isEmpty);
         if (error.isPresent()) {
             throw OperationAbortedException.failed(
-                    target.member().label() + " did not confirm the leadership transfer within "
+                    planned.target().label() + " did not confirm the leadership transfer within "
                             + TRANSFER_TIMEOUT.toSeconds() + " s: " + error.get());
         }
     }
@@ -310,6 +303,9 @@ public final class SafeStop {
     public void recheck() throws OperationAbortedException {
         checkDeadline = run.time().after(MAX_CHECK_AGE);
         List<GateView> failedGates = Gate.failed(gates.apply(new GateStage(run.request(), run, claim(), true)));
+        if (transfer != null && failedGates.stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) || gate.is(GateId.QUORUM_AFTER_STOP))) {
+            transfer.revert(connections);
+        }
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
         }

@@ -101,7 +101,7 @@ public final class Samples {
     public static HealthReport degradedHealth(String reason) {
         HealthReport report = health(Verdict.DEGRADED, Verdict.DEGRADED, false);
         return new HealthReport(
-                new ClusterHealth("cdf818194e3a8c32", Verdict.DEGRADED, List.of(reason), FailureTolerance.of(3, 2)),
+                new ClusterHealth("cdf818194e3a8c32", Verdict.DEGRADED, List.of(reason), new FailureTolerance(0, 3, 2)),
                 report.members(),
                 report.node(),
                 null,

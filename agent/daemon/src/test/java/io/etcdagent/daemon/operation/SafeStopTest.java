@@ -34,7 +34,7 @@ class SafeStopTest {
     }
 
     private static Optional<MemberId> selectNewLeader(MemberObservation... observations) {
-        return SafeStop.selectNewLeader(Observations.clusterView(1, observations), Observations.id(1))
-                .map(leader -> leader.member().id());
+        return LeadershipTransfer.plan(Observations.clusterView(1, observations), Observations.id(1))
+                .map(transfer -> transfer.target().id());
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import java.net.URI;
 import java.time.Duration;
@@ -22,6 +23,8 @@ final class SimulatedNetwork {
     private final Map<Set<String>, Long> healedAtNanos = new HashMap<>();
     private final Set<String> poweredOffHosts = new HashSet<>();
     private final Map<String, ClientAccess> access = new HashMap<>();
+    private final Set<String> outdatedPeerStatus = new HashSet<>();
+    private boolean hidesPeerMetrics;
     private double lossRate;
 
     SimulatedNetwork(Scheduler scheduler) {
@@ -60,6 +63,31 @@ final class SimulatedNetwork {
 
     ClientAccess access(String clientHost) {
         return access.getOrDefault(clientHost, ClientAccess.GRANTED);
+    }
+
+    /** Makes the etcd on a host consider all peers inactive, although it is connected to them. */
+    void outdatePeerStatus(String host) {
+        outdatedPeerStatus.add(host);
+    }
+
+    /** Keeps etcd from reporting lost links, as in the first seconds after their loss. */
+    void hidePeerMetrics() {
+        hidesPeerMetrics = true;
+    }
+
+    /** Returns the samples about inactive peers. Two probers count every 30 s while they succeed, and else every 5 s. */
+    String peerMetrics(EtcdNode node) {
+        StringBuilder samples = new StringBuilder();
+        for (Member peer : node.runningData().membership().members()) {
+            boolean connected = findPeer(node, peer.id()).isPresent();
+            if (!hidesPeerMetrics
+                    && !peer.id().equals(node.runningData().memberId())
+                    && (!connected || outdatedPeerStatus.contains(node.host()))) {
+                long probes = 2 * (Duration.ofNanos(scheduler.nanos()).toSeconds() / (connected ? 30 : 5));
+                samples.append("\netcd_network_peer_round_trip_time_seconds_count{To=\"" + peer.id().hex() + "\"} " + probes);
+            }
+        }
+        return samples.toString();
     }
 
     void setLossRate(double rate) {

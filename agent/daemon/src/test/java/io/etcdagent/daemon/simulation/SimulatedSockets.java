@@ -49,7 +49,8 @@ final class SimulatedSockets extends Network {
             public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {
                 EtcdNode node = connect(endpoint, timeout);
                 String page = METRICS + "etcd_network_snapshot_send_inflights_total " + node.snapshotsInFlight()
-                        + "\netcd_server_quota_backend_bytes " + node.settings().quotaBytes();
+                        + "\netcd_server_quota_backend_bytes " + node.settings().quotaBytes()
+                        + etcd.network().peerMetrics(node);
                 return page.lines().filter(sample.asMatchPredicate()).toList();
             }
 

@@ -331,6 +331,11 @@ public final class ClusterFixture {
         return finding(Finding.of(Symptom.FLAPPING, id(number), 4));
     }
 
+    /** Makes the etcd at one or both ends report the link between two members as lost. */
+    public ClusterFixture disconnected(int first, int second, int reportingEnds) {
+        return finding(Finding.of(Symptom.DISCONNECTED, id(first), List.of(id(second)), reportingEnds));
+    }
+
     /** Makes new connections from m1 to the peer ports of these members fail. */
     public ClusterFixture peerFails(Symptom symptom, int... numbers) {
         return finding(Finding.of(

@@ -91,6 +91,11 @@ public final class FindingSteps {
                         there("To look for HTTPS_PROXY, HTTP_PROXY and IPAddressDeny=", commands.settings()),
                         there("Once they are corrected", "etcd-agentctl restart")
                                 .optional());
+            case DISCONNECTED ->
+                List.of(
+                        NextStep.manual("Repair the network between the peer ports of " + names(finding.suspects(cluster))),
+                        there("To list the firewall rules and routes", "nft list ruleset; iptables-save; ip route")
+                                .optional());
             case CRASHING, CRASHED ->
                 List.of(there(
                         finding.detail().equals("oom-kill")

@@ -19,6 +19,8 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
@@ -616,10 +618,7 @@ public final class RepairPlanner {
         return needsReplacement()
                 && (unhealthyOthers().isEmpty()
                         || (!needsJoin()
-                                && otherVoters().stream()
-                                                .filter(target::isHealthy)
-                                                .count()
-                                        >= quorumSize()));
+                                && new RemainingQuorum(target, otherVoters(), quorumSize()).answer() == Answer.YES));
     }
 
     private Plan replace() {

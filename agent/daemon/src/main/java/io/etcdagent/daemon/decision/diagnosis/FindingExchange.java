@@ -79,6 +79,10 @@ public final class FindingExchange implements AutoCloseable {
     /** How long the last findings are shown while they cannot be read. A slow leader makes most reads time out. */
     private static final Duration MAX_UNCONFIRMED_AGE = Duration.ofMinutes(1);
 
+    /** The symptoms that every agent measures by itself. */
+    private static final Set<Symptom> SEEN_BY_ALL =
+            EnumSet.of(Symptom.DISCONNECTED, Symptom.FLAPPING, Symptom.ELECTIONS);
+
     /** The diagnoses that every agent can make by itself, or that are not about the local member. */
     private static final Set<DiagnosisId> NOT_LOCAL = EnumSet.of(
             DiagnosisId.STOPPED_FOR_MAINTENANCE,
@@ -211,7 +215,7 @@ public final class FindingExchange implements AutoCloseable {
         Optional<Finding> first = view.findings().stream()
                 .filter(finding -> finding.source().equals(Finding.Source.LOCAL))
                 .filter(finding -> view.localId().equals(Optional.of(finding.member())))
-                .filter(finding -> finding.symptom() != Symptom.ELECTIONS && finding.symptom() != Symptom.FLAPPING)
+                .filter(finding -> !SEEN_BY_ALL.contains(finding.symptom()))
                 .findFirst();
         boolean lasting = first.map(Finding::symptom).equals(previousSymptom);
         previousSymptom = first.map(Finding::symptom);

@@ -5,6 +5,8 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,10 +35,6 @@ record OtherMembers(MemberList memberList, Optional<Member> subject, ClusterView
         return all().stream().filter(member -> !member.learner()).toList();
     }
 
-    List<Member> healthyVoters() {
-        return voters().stream().filter(cluster::isHealthy).toList();
-    }
-
     List<Member> unhealthyVoters() {
         return voters().stream().filter(member -> !cluster.isHealthy(member)).toList();
     }
@@ -53,21 +51,17 @@ record OtherMembers(MemberList memberList, Optional<Member> subject, ClusterView
         return cluster.dataLoss().cluster().map(loss -> GateResult.fail(loss));
     }
 
-    /**
-     * Returns whether the healthy voters form a quorum without the local member. As in etcd, the quorum size depends on
-     * all listed voters, including unstarted and dead ones. The quorum size is at least 1.
-     */
-    boolean hasQuorum() {
-        return healthyVoters().size() >= memberList.quorum();
+    RemainingQuorum quorum() {
+        return new RemainingQuorum(cluster, voters(), memberList.quorum());
     }
 
-    /** Returns a sentence with the numbers that {@link #hasQuorum} compares. */
+    /** Returns whether the other voters are known to keep a quorum without the subject. */
+    boolean hasQuorum() {
+        return quorum().answer() == Answer.YES;
+    }
+
     String describeQuorum() {
-        int healthyCount = healthyVoters().size();
-        String remaining = healthyCount == 1 ? "1 healthy voter" : healthyCount + " healthy voters";
-        String required = memberList.quorum() == 1 ? "1 is" : memberList.quorum() + " are";
-        return (hasQuorum() || healthyCount == 0 ? "" : "Only ") + remaining + " would remain; " + required
-                + " required.";
+        return quorum().describe();
     }
 
     Optional<MemberStatus> status(Member member) {

@@ -4,9 +4,11 @@ import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
 import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -34,13 +36,9 @@ public final class PeerConnectivityGate {
         if (failure.isPresent()) {
             return fail(failure.get().describeWithSource(cluster) + " This member might not rejoin after a stop.");
         }
-        List<Member> others = cluster.members().map(MemberList::voters).orElse(List.of()).stream()
-                .filter(voter -> !cluster.localId().equals(Optional.of(voter.id())))
-                .toList();
-        List<Member> flapping = others.stream().filter(cluster::isFlapping).toList();
-        return flapping.isEmpty()
-                        || others.size() - flapping.size()
-                                >= cluster.members().orElseThrow().quorum()
+        RemainingQuorum others = RemainingQuorum.of(cluster).without(cluster.localId().orElse(MemberId.NONE));
+        List<Member> flapping = others.voters().stream().filter(cluster::isFlapping).toList();
+        return flapping.isEmpty() || others.without(flapping::contains).answer() == Answer.YES
                 ? pass("No new connection to a running peer has failed.")
                 : fail("The quorum would depend on " + Member.labels(flapping)
                         + ", which keeps losing contact with the cluster.");

@@ -194,7 +194,7 @@ public final class RemovalGates {
                 new OtherMembers(others.memberList().without(member.id()), Optional.empty(), others.cluster());
         return remaining.hasQuorum()
                 ? pass(remaining.describeQuorum())
-                : fail(remaining.describeQuorum() + " " + others.describeUnhealthyVoters());
+                : fail((remaining.describeQuorum() + " " + others.describeUnhealthyVoters()).strip());
     }
 
     private static GateResult othersHealthy(OtherMembers others) {

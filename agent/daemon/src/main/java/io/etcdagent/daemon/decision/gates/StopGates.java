@@ -206,15 +206,20 @@ public final class StopGates {
                         .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
-    /** The local member is not checked, because it may need a restart to become healthy. */
+    /**
+     * Passes if the other voters are healthy, and would stay so under a new leader. The local member is not checked,
+     * because it may need a restart to become healthy.
+     */
     static GateResult othersHealthy(OtherMembers others) {
-        if (others.unhealthyVoters().isEmpty()) {
-            return pass(
-                    others.voters().isEmpty()
-                            ? "There is no other voter."
-                            : "Healthy: " + labels(others.voters()) + ".");
+        if (!others.unhealthyVoters().isEmpty()) {
+            return fail(others.describeUnhealthyVoters());
         }
-        return fail(others.describeUnhealthyVoters());
+        if (!others.quorum().staysConnected()) {
+            return fail("A voter would be cut off from the new leader. "
+                            + others.quorum().describeLostLinks())
+                    .withCause(GateId.QUORUM_AFTER_STOP);
+        }
+        return pass(others.voters().isEmpty() ? "There is no other voter." : "Healthy: " + labels(others.voters()) + ".");
     }
 
     /**

@@ -175,6 +175,11 @@ public record ClusterView(
             return member.isStarted() && status.isPresent() && readFailure.isEmpty();
         }
 
+        /** Returns whether the member follows a leader, or rejects this agent, which etcd does only once it is ready. */
+        public boolean isReady() {
+            return rejectsAgent || status.filter(value -> !value.leader().isNone()).isPresent();
+        }
+
         public boolean isLeader() {
             return status.isPresent() && status.get().isLeader();
         }
@@ -510,25 +515,14 @@ public record ClusterView(
                 .map(duration -> member.label() + " has not responded for at least " + Finding.format(duration) + ".");
     }
 
-    /** Returns the failure tolerance of the current member list. A member that could not reconnect does not count. */
     public FailureTolerance failureTolerance() {
-        return failureTolerance(members.map(MemberList::voters).orElse(List.of()));
+        return RemainingQuorum.of(this).failureTolerance();
     }
 
-    /** Returns the failure tolerance that would remain after the member is removed. */
-    public FailureTolerance failureToleranceWithout(MemberId removed) {
-        return failureTolerance(members.map(MemberList::voters).orElse(List.of()).stream()
-                .filter(voter -> !voter.id().equals(removed))
-                .toList());
-    }
-
-    private FailureTolerance failureTolerance(List<Member> voters) {
-        long healthyVoters = voters.stream()
-                .filter(voter -> problems(voter).isEmpty()
-                        && findingsAbout(voter).stream()
-                                .noneMatch(finding -> isUnreliable(finding) && !finding.isWarning(this)))
-                .count();
-        return FailureTolerance.of(voters.size(), (int) healthyVoters);
+    /** Returns whether the member has no problem of its own, and is expected to reconnect. */
+    boolean isReliable(Member member) {
+        return problems(member).isEmpty()
+                && findingsAbout(member).stream().noneMatch(finding -> isUnreliable(finding) && !finding.isWarning(this));
     }
 
     private static boolean isUnreliable(Finding finding) {

@@ -116,6 +116,7 @@ public record Finding(
         return switch (symptom) {
             case CERTIFICATE_UNUSABLE, CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, CA_NOT_RELOADED, NOT_TLS -> peers;
             case CERTIFICATE_REJECTED, ETCD_CANNOT_CONNECT -> List.of(member);
+            case DISCONNECTED -> Stream.concat(Stream.of(member), peers.stream()).toList();
             case ELECTIONS -> List.of();
             default -> peers.isEmpty() || affectsAll ? List.of(member) : peers;
         };
@@ -130,7 +131,7 @@ public record Finding(
             return false;
         }
         return switch (symptom) {
-            case FLAPPING, ELECTIONS, CRASHED, CERTIFICATE_EXPIRY -> false;
+            case DISCONNECTED, FLAPPING, ELECTIONS, CRASHED, CERTIFICATE_EXPIRY -> false;
             case CRASHING -> true;
             default -> is(Symptom.Category.FAULT) || view.liveness(other) == Liveness.ALIVE;
         };

@@ -59,6 +59,9 @@ public enum Symptom implements WireEnum {
             Category.IMPAIRMENT,
             DiagnosisId.PEER_UNREACHABLE,
             "etcd on {member} cannot connect to {peers}, although its host can"),
+    /** Between two followers, as their own etcd reports it. The value is the number of ends that do, 1 or 2. */
+    DISCONNECTED(
+            Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "etcd has no connection between {member} and {peers}"),
     /** The detail is systemd's result. */
     CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
     SLOW_DISK(Category.IMPAIRMENT, DiagnosisId.SLOW_DISK, "The disk of {member} is slow: a write takes {value} ms"),

@@ -159,6 +159,14 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(ClusterFixture.of(5).unreachable(2).unreachable(3), "two of five down", UNREACHABLE_GATES),
                 passing(ClusterFixture.of(4), "four healthy voters"),
                 failing(ClusterFixture.of(4).unreachable(2), "one of four down", UNREACHABLE_GATES),
+                failing(threeMembers().disconnected(2, 3, 2), "followers separated", UNHEALTHY_GATES),
+                failing(threeMembers().disconnected(2, 3, 1), "followers may be separated", UNHEALTHY_GATES),
+                passing(ClusterFixture.withLeader(3, 2).disconnected(1, 3, 2), "local follower separated"),
+                passing(ClusterFixture.of(5).disconnected(2, 3, 2), "two of four followers separated"),
+                failing(
+                        ClusterFixture.of(5).disconnected(2, 3, 2).disconnected(4, 5, 2),
+                        "any new leader would cut off a follower",
+                        "others-healthy"),
                 failing(
                         threeMembers().unreachable(2).learner(4).learner(5),
                         "learners do not count toward the quorum",

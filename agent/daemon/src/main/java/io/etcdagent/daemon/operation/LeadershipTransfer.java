@@ -1,0 +1,47 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import java.net.URI;
+import java.time.Duration;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A transfer of the leadership away from a member that is about to stop.
+ *
+ * @param endpoint the client URL of the target
+ */
+record LeadershipTransfer(MemberId origin, Member target, URI endpoint) {
+
+    private static final Logger log = LoggerFactory.getLogger(LeadershipTransfer.class);
+
+    private static final Duration REVERT_TIMEOUT = Duration.ofSeconds(2);
+
+    /** Selects the new leader. Returns empty if no other voter serves. */
+    static Optional<LeadershipTransfer> plan(ClusterView cluster, MemberId origin) {
+        return RemainingQuorum.of(cluster)
+                .without(origin)
+                .bestLeader()
+                .map(leader -> new LeadershipTransfer(
+                        origin, leader.member(), leader.endpoint().orElseThrow()));
+    }
+
+    /**
+     * Tries to return the leadership, for a stop that is called off because a voter does not serve under the new leader.
+     * That is how a lost link shows that etcd has not reported yet.
+     */
+    void revert(EtcdConnections connections) {
+        try {
+            connections.get(endpoint).moveLeader(origin, REVERT_TIMEOUT);
+            log.info("Took the leadership back from {}", target.label());
+        } catch (EtcdException e) {
+            log.warn("Cannot take the leadership back from {}: {}", target.label(), e.getMessage());
+        }
+    }
+}
