@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import java.util.Collection;
 import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -66,6 +67,13 @@ public record GateView(
 
     public GateView withLoss(List<String> members) {
         return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, members);
+    }
+
+    /** Returns the result for a request that can override only the named gates. Any other failure is hard for it. */
+    public GateView overridableOnlyIfIn(Collection<String> names) {
+        return passed || names.contains(name)
+                ? this
+                : new GateView(name, true, false, evidence, remedy, next, false, retryWith, causedBy, loss);
     }
 
     public boolean is(GateId id) {

@@ -547,8 +547,13 @@ public final class Backups implements AutoCloseable {
         try {
             // After data loss, an old backup may be the only copy of the lost writes.
             boolean deleteExpired = loss.equals(DataLoss.NONE);
-            // An empty name selects the local member.
-            backup = files.create(memberFinder.find(""), localNode.member(), deleteExpired, onProgress);
+            // An empty name selects the local member. A learner of etcd 3.4 sends no snapshot.
+            String source = view.localMember()
+                    .filter(Member::learner)
+                    .flatMap(learner -> candidates(view, Optional.empty()).stream().findFirst())
+                    .map(voter -> voter.member().id().hex())
+                    .orElse("");
+            backup = files.create(memberFinder.find(source), localNode.member(), deleteExpired, onProgress);
         } catch (EtcdException e) {
             throw new SnapshotException(e.getMessage(), e);
         }

@@ -402,10 +402,13 @@ public final class Operations implements AutoCloseable {
                 .toList();
     }
 
-    private OperationResult withPlan(OperationResult result, String id) {
-        Optional<String> endedOperation = Optional.of(id).filter(ignored -> !result.unfinished());
+    private OperationResult withPlan(OperationResult result, OperationView operation) {
+        Optional<String> endedOperation = Optional.of(operation.id()).filter(ignored -> !result.unfinished());
         if (!Gate.failed(result.gates()).isEmpty()) {
-            return result.withGates(withPlan(result.gates(), endedOperation));
+            List<String> overridable = GateId.overridableNames(operation.kind());
+            return result.withGates(withPlan(result.gates(), endedOperation).stream()
+                    .map(gate -> gate.overridableOnlyIfIn(overridable))
+                    .toList());
         }
         boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
         return failed && result.notice().next().isEmpty()
@@ -578,7 +581,7 @@ public final class Operations implements AutoCloseable {
             } else if ((result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) || resumed) {
                 processPendingWork();
             }
-            tracked.events().complete(withPlan(result, tracked.view().id()));
+            tracked.events().complete(withPlan(result, tracked.view()));
         } finally {
             synchronized (this) {
                 // The next operation may already have been accepted.

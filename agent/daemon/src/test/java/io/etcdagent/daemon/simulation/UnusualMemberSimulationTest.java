@@ -4,15 +4,17 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.GuardResponse.Decision;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -86,8 +88,9 @@ class UnusualMemberSimulationTest {
         Scheduler.runMany(1, UnusualMemberSimulationTest::emptyDirectoryScenario);
     }
 
-    private static SimulatedHost addLearner(Scheduler scheduler, RepairFixture fixture) throws Exception {
+    static SimulatedHost addLearner(Scheduler scheduler, RepairFixture fixture) throws Exception {
         NodeSettings settings = NodeSettings.of("learner", List.of("host1", "host2", "host3", "learner"))
+                .withVersion(fixture.hosts.get(0).unit().settings().version())
                 .withExisting(true);
         fixture.etcd
                 .connections("learner", scheduler.newProcess("etcdctl"))
@@ -104,9 +107,7 @@ class UnusualMemberSimulationTest {
         RepairFixture fixture = new RepairFixture(scheduler, 3);
         SimulatedHost host = addLearner(scheduler, fixture);
 
-        OperationRequest restart =
-                RepairFixture.overriding(GateId.NO_LEARNER_JOINING, OperationRequest.of(OperationKind.RESTART));
-        assertEquals(OperationState.SUCCEEDED, run(fixture, host, restart));
+        assertEquals(OperationState.SUCCEEDED, run(fixture, host, OperationRequest.of(OperationKind.RESTART)));
 
         host.unit().stopManually();
         host.wipeData();
@@ -119,6 +120,30 @@ class UnusualMemberSimulationTest {
     @Test
     void learner_isRestartedAndRecoveredAsLearner() {
         Scheduler.runMany(1, UnusualMemberSimulationTest::learnerScenario);
+    }
+
+    @Test
+    void standbyLearner_blocksAndDegradesNothing() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = new RepairFixture(scheduler, 3);
+            SimulatedHost learner = addLearner(scheduler, fixture);
+            SimulatedHost voter = fixture.pick(fixture.hosts);
+
+            for (SimulatedHost host : List.of(voter, learner)) {
+                assertEquals(Verdict.HEALTHY, host.call(api -> api.health().freshHealth()).orElseThrow().verdict());
+            }
+            assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.RESTART)));
+            assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.DEFRAGMENT)));
+
+            voter.unit().stopManually();
+            voter.wipeData();
+            fixture.settle();
+            assertEquals(RepairAction.RECOVER, RepairPlanner.plan(voter.assess().orElseThrow()).action());
+            assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.RECOVER)));
+            EtcdData data = voter.data().orElseThrow();
+            assertTrue(data.membership().isVoter(data.memberId()));
+            assertFalse(data.membership().isVoter(learner.data().orElseThrow().memberId()), "the learner was promoted");
+        });
     }
 
     @Test

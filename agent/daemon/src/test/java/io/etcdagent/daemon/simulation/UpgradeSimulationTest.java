@@ -181,6 +181,51 @@ class UpgradeSimulationTest {
                 .toList();
     }
 
+    @Test
+    void upgrade_standbyLearner_includesIt() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            SimulatedHost learner = UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture);
+
+            cluster.start(NEW, false);
+
+            cluster.awaitState(RolloutState.SUCCEEDED);
+            cluster.assertRuns(NEW);
+            assertEquals(NEW, learner.unit().settings().version());
+        });
+    }
+
+    @Test
+    void upgrade_standbyLearnerWithoutAgent_upgradesVoters() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture).crash(Duration.ofDays(1));
+            scheduler.sleep(Duration.ofMinutes(2), "let the registration expire");
+
+            cluster.start(NEW, false);
+
+            String message = cluster.awaitState(RolloutState.SUCCEEDED).message();
+            assertTrue(message.contains("Install it on learner"), message);
+            assertEquals(3, cluster.installationCount());
+        });
+    }
+
+    @Test
+    void rollout_learnerIsDown_offersNoOverride() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture).unit().stopManually();
+
+            cluster.fixture.settle();
+            RolloutRequest request = RolloutRequest.defaults().withMembers(List.of("host1")).withDryRun(true);
+
+            List<GateView> failed = Gate.failed(cluster.call(api -> api.rollouts().startRollout(request, Optional.empty(), OPERATOR)).gates());
+
+            assertTrue(failed.stream().anyMatch(gate -> gate.is(GateId.NO_LEARNER_JOINING)), failed.toString());
+            assertTrue(failed.stream().allMatch(GateView::hard), failed.toString());
+        });
+    }
+
     static void crashScenario(Scheduler scheduler) throws Exception {
         Cluster cluster = new Cluster(scheduler, 3, 3, 5);
         scheduler.addInvariant(

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
@@ -725,7 +726,13 @@ public final class RepairPlanner {
                                         isServing() && state.disruption().isEmpty() && !needsReplacement())
                                 .stream())
                 .filter(member -> member.learner() || !member.isStarted())
+                .filter(member -> !target.isStandby(member) || mustJoinAsLearner())
                 .findFirst();
+    }
+
+    private boolean mustJoinAsLearner() {
+        return needsReplacement()
+                && (needsJoin() || !new MemberList(target.members().orElseThrow().clusterId(), otherVoters()).toleratesUnstartedVoter());
     }
 
     private Plan resolveJoiningMember() {

@@ -338,9 +338,7 @@ public final class JoinGates {
     }
 
     private static GateResult noLearnerJoining(JoinContext context) {
-        return StopGates.noMemberJoining(context.remainingMembers().all().stream()
-                .filter(Member::learner)
-                .toList());
+        return StopGates.noOtherLearner(context.remainingMembers().all().stream().filter(Member::learner).toList(), context.cluster());
     }
 
     /** Replaces the advice of the shared gate, whose commands would run against this agent's current cluster. */

@@ -232,14 +232,14 @@ public final class RecoverGates {
                 .orElseGet(() -> fail(others.describeQuorum() + " " + others.describeUnhealthyVoters()));
     }
 
-    /**
-     * Passes if no other member is joining. The new member joins as a learner, and etcd allows one learner at a time.
-     */
+    /** Passes if no other member is joining. Beside a standby learner, the new member is added as a voter if that is safe. */
     private static GateResult noLearnerJoining(OtherMembers others) {
+        boolean mayAddVoter = new MemberList(others.memberList().clusterId(), others.all()).toleratesUnstartedVoter();
         List<Member> joiningMembers = others.all().stream()
                 .filter(member -> member.learner() || !member.isStarted())
+                .filter(member -> !(mayAddVoter && others.cluster().isStandby(member)))
                 .toList();
-        return StopGates.noMemberJoining(joiningMembers);
+        return StopGates.noOtherLearner(joiningMembers, others.cluster());
     }
 
     /** Passes if the other members agree on a leader other than the local member. */

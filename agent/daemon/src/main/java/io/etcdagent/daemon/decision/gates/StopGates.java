@@ -12,6 +12,7 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.joinSentences;
 import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
+import static io.etcdagent.daemon.observation.cluster.ClusterView.MAX_LAG;
 
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -56,13 +57,6 @@ public final class StopGates {
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> lockAvailable(context.lock())),
             hard(GateId.SAME_MEMBER, context -> context.evaluateOthers(others -> sameMember(others, context))));
-
-    /**
-     * The maximum lag of a voter, in Raft entries. Statuses are read milliseconds apart and a busy cluster commits
-     * about 10,000 entries per second, so a lag of a few hundred is noise. etcd starts to reject requests at a lag of
-     * 5000 (maxGapBetweenApplyAndCommitIndex in v3_server.go).
-     */
-    private static final long MAX_LAG = 1000;
 
     private StopGates() {}
 
@@ -264,15 +258,26 @@ public final class StopGates {
                 : fail("Active alarms: " + alarms + ".");
     }
 
-    /** A learner puts load on the leader while it catches up, and its promotion changes the quorum size. */
+    /** A learner puts load on the leader until it has caught up. The disruption record covers the agents' own joins. */
     private static GateResult noLearnerJoining(OtherMembers others) {
-        return noMemberJoining(others.memberList().members().stream()
+        return noMemberJoining(others.all().stream()
                 .filter(member -> member.learner()
                         || others.status(member).map(MemberStatus::learner).orElse(false))
+                .filter(member -> !others.cluster().isStandby(member))
                 .toList());
     }
 
-    static GateResult noMemberJoining(List<Member> joiningMembers) {
+    /** Passes if a new learner can be added. etcd allows only one at a time by default. */
+    static GateResult noOtherLearner(List<Member> learners, ClusterView cluster) {
+        return !learners.isEmpty() && learners.stream().allMatch(cluster::isStandby)
+                ? fail(
+                                "This host must join as a learner, but etcd allows no other beside " + labels(learners) + ".",
+                                "Promote or remove that learner first.")
+                        .withCause(GateId.NO_OTHER_DISRUPTION)
+                : noMemberJoining(learners);
+    }
+
+    private static GateResult noMemberJoining(List<Member> joiningMembers) {
         if (joiningMembers.isEmpty()) {
             return pass("No other member is joining.");
         }

@@ -30,6 +30,9 @@ public final class FieldRules {
     private static final Pattern HEX_ID = Pattern.compile("0|[1-9a-f][0-9a-f]{0,15}");
     private static final Pattern ID = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{0,63}");
 
+    /** The gates that a rollout can override. */
+    public static final List<String> ROLLOUT_OVERRIDES = List.of(GateId.PREFLIGHT.wireName());
+
     private FieldRules() {}
 
     /** Throws an exception that names the field if {@code valid} is false. */
@@ -60,7 +63,7 @@ public final class FieldRules {
 
     /** A rollout can be forged, so it must not override the gates that protect the other members. */
     public static boolean isRolloutOverrides(@Nullable List<String> gates) {
-        return gates == null || gates.equals(List.of(GateId.PREFLIGHT.wireName()));
+        return gates == null || gates.equals(ROLLOUT_OVERRIDES);
     }
 
     public static boolean isReason(@Nullable String text) {

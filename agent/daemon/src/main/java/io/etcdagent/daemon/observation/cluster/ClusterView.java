@@ -54,6 +54,13 @@ public record ClusterView(
         List<Finding> findings,
         Map<MemberId, Duration> absences) {
 
+    /**
+     * The maximum lag of a member that has caught up, in Raft entries. Statuses are read milliseconds apart and a busy
+     * cluster commits about 10,000 entries per second, so a lag of a few hundred is noise. etcd starts to reject requests
+     * at a lag of 5000 (maxGapBetweenApplyAndCommitIndex in v3_server.go).
+     */
+    public static final long MAX_LAG = 1000;
+
     /** The ID that etcd derives from its default peer URL and token. */
     private static final ClusterId DEFAULT_ID = ClusterId.parse("cdf818194e3a8c32");
 
@@ -235,6 +242,15 @@ public record ClusterView(
     /** Returns the highest commit index reported by any member, or 0 if none responded. */
     public long maxCommitIndex() {
         return statuses().mapToLong(MemberStatus::raftIndex).max().orElse(0);
+    }
+
+    /** Returns whether the member is a learner that has caught up. It is kept on purpose, and is no problem. */
+    public boolean isStandby(Member member) {
+        return member.learner()
+                && isServing(member)
+                && status(member.id())
+                        .filter(status -> !status.leader().isNone() && maxCommitIndex() - status.raftAppliedIndex() <= MAX_LAG)
+                        .isPresent();
     }
 
     /** Returns the size of the largest database file in bytes, or 0 if no member responded. */

@@ -127,8 +127,8 @@ public final class HealthReporter {
         addLeaderReasons(view, statuses, reasons);
         addAlarmReasons(view, statuses, reasons);
         list.members().stream()
-                .filter(Member::learner)
-                .forEach(member -> reasons.add(member.label() + " is a learner that has not been promoted."));
+                .filter(member -> member.learner() && view.isServing(member) && !view.isStandby(member))
+                .forEach(member -> reasons.add(member.label() + " is a learner that has not caught up."));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1 && !additional.upgrading()) {
             reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)

@@ -162,6 +162,11 @@ abstract class MemberReplacement extends ResumableOperation {
     abstract OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
             throws InterruptedException;
 
+    /** Returns whether the new member is added as a learner, which a failed attempt can always remove again. */
+    boolean addsLearner(ReplacementContext context) {
+        return context.supportsLearners();
+    }
+
     /** Returns the start of the result's summary, such as "etcd-1 (1f) has joined cluster 2a". */
     abstract String describeOutcome();
 
@@ -499,7 +504,7 @@ abstract class MemberReplacement extends ResumableOperation {
                 if (context.cluster().statuses().findAny().isEmpty()) {
                     throw new EtcdException(EtcdException.Kind.UNREACHABLE, "no member has reported its version");
                 }
-                boolean asLearner = context.supportsLearners();
+                boolean asLearner = addsLearner(context);
                 try {
                     addedMember = services.etcd()
                             .call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
@@ -532,7 +537,7 @@ abstract class MemberReplacement extends ResumableOperation {
             return;
         }
         if (!member.learner()) {
-            // Before etcd 3.4 the new member is a voter. The quorum may depend on it, so keep the member and its data.
+            // The quorum may depend on a new voter, so keep the member and its data.
             if (belongsTo(data.staging(), member.id())) {
                 return;
             }

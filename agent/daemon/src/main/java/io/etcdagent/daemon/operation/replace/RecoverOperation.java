@@ -264,6 +264,11 @@ public final class RecoverOperation extends MemberReplacement {
                 .withDetail("The agent resumes the recovery once all other voters are healthy or removed.");
     }
 
+    @Override
+    boolean addsLearner(ReplacementContext context) {
+        return context.addsLearner(plan());
+    }
+
     /** Ends a recovery that has removed the dead member but cannot add a new one. The recovery can be run again. */
     @Override
     OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner) throws InterruptedException {
@@ -421,10 +426,8 @@ public final class RecoverOperation extends MemberReplacement {
         reportPlan(plan.added()
                 .map(memberId -> "would join as member " + memberId.hex() + ", which was added but never joined")
                 .orElseGet(() -> "would add " + context.configuredMember().name() + " as a new "
-                        + (context.supportsLearners()
-                                ? "learner"
-                                : "voter, because this etcd version does not support learners")));
-        if (context.supportsLearners()) {
+                        + (context.addsLearner(plan) ? "learner" : "voter, because etcd would not accept a learner")));
+        if (context.addsLearner(plan)) {
             events.enterPhase(
                     Phase.PROMOTE,
                     plan.staysLearner()

@@ -42,6 +42,18 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
     }
 
     /**
+     * Returns whether the new member is added as a learner. etcd allows only one by default, so beside another learner a
+     * recovery adds a voter. Until that has started, the cluster is no worse off than with the dead member.
+     */
+    boolean addsLearner(ReplacementPlan plan) {
+        MemberList others = cluster.members()
+                .map(list -> entry().map(own -> list.without(own.id())).orElse(list))
+                .orElseThrow();
+        boolean placeTaken = others.members().stream().anyMatch(member -> member.learner() && member.isStarted());
+        return supportsLearners() && (plan.staysLearner() || !placeTaken || !others.toleratesUnstartedVoter());
+    }
+
+    /**
      * Returns whether all reachable members support learners. An older etcd version would add the member as a voter
      * instead.
      */

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -401,8 +402,15 @@ public record Rollout(
     static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, OperationView operation, String now) {
         Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
-        return withState(
-                member, state, new Progress(operation.phase(), notice, operation.gates(), operation.dbSize()), now);
+        List<GateView> gates = restrictOverrides(operation.gates());
+        return withState(member, state, new Progress(operation.phase(), notice, gates, operation.dbSize()), now);
+    }
+
+    /** Returns the gates of an operation as they apply to a rollout, which can override fewer. */
+    static List<GateView> restrictOverrides(List<GateView> gates) {
+        return gates.stream()
+                .map(gate -> gate.overridableOnlyIfIn(FieldRules.ROLLOUT_OVERRIDES))
+                .toList();
     }
 
     /** Invariant: a pending or skipped member retains no state from a previous step. */

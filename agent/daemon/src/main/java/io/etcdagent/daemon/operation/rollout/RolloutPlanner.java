@@ -137,7 +137,7 @@ public final class RolloutPlanner {
         return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
     }
 
-    /** Builds the requested rollout without any remote calls. */
+    /** Builds the requested rollout without storing it. */
     private Rollout plan(
             LocalNode node,
             RolloutRequest request,
@@ -146,10 +146,13 @@ public final class RolloutPlanner {
             ClusterView cluster)
             throws RequestRefusedException {
         Optional<MaintenanceWindow> window = parseWindow(request);
-        List<RolloutMemberView> members = planMembers(request, cluster, time.timestamp());
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
+        List<Member> leftOut = request.members() == null ? findLearnersToLeaveOut(kind, cluster) : List.of();
+        List<RolloutMemberView> members = planMembers(request, cluster, leftOut, time.timestamp());
         String id = Operations.newId(time);
         List<String> notes = new ArrayList<>();
+        leftOut.forEach(learner -> notes.add("The learner " + learner.label() + " is not included, because "
+                + (kind == RolloutKind.DEFRAGMENT ? "etcd does not defragment learners." : "it has no running agent.")));
         UpgradeView upgrade = null;
         EtcdVersion target = targetVersion(request).orElse(null);
         if (target != null) {
@@ -189,6 +192,20 @@ public final class RolloutPlanner {
                 key.orElse(null),
                 window.map(MaintenanceWindow::text).orElse(null),
                 null);
+    }
+
+    /** A learner needs new settings and versions like any member, but must not hold up the voters if it cannot take part. */
+    private List<Member> findLearnersToLeaveOut(RolloutKind kind, ClusterView cluster) throws RequestRefusedException {
+        List<Member> learners = allMembers(cluster).stream().filter(Member::learner).toList();
+        if (learners.isEmpty() || kind == RolloutKind.DEFRAGMENT || cluster.servingVoters().isEmpty()) {
+            return learners;
+        }
+        try {
+            List<String> registered = registry.agents().stream().map(AgentView::memberId).toList();
+            return learners.stream().filter(learner -> !registered.contains(learner.id().hex())).toList();
+        } catch (CoordinationException e) {
+            throw new RequestRefusedException(Reason.NOT_READY, e);
+        }
     }
 
     private static Optional<MaintenanceWindow> parseWindow(RolloutRequest request) throws RequestRefusedException {
@@ -235,13 +252,15 @@ public final class RolloutPlanner {
     /**
      * Returns the selected members in their planned order: followers by ID, then the leader. For a dry run, each
      * member's message explains its position. Makes no remote calls.
+     *
+     * @param leftOut the members to omit if the request names none
      */
-    static List<RolloutMemberView> planMembers(RolloutRequest request, ClusterView cluster, String now)
+    static List<RolloutMemberView> planMembers(RolloutRequest request, ClusterView cluster, List<Member> leftOut, String now)
             throws RequestRefusedException {
         List<String> names = request.members();
         List<Member> selected = names == null
-                ? cluster.members().map(MemberList::voters).orElse(List.of())
-                : resolveMembers(names, allMembers(cluster));
+                ? allMembers(cluster).stream().filter(member -> !leftOut.contains(member)).toList()
+ : resolveMembers(names, allMembers(cluster));
         Optional<MemberId> leader = cluster.statuses()
                 .filter(MemberStatus::isLeader)
                 .map(MemberStatus::memberId)
@@ -249,8 +268,12 @@ public final class RolloutPlanner {
         Optional<EtcdVersion> target = targetVersion(request);
         List<RolloutMemberView> members = new ArrayList<>();
         for (Member member : selected) {
+            if (member.learner() && request.kind() == RolloutKind.DEFRAGMENT) {
+                throw invalid(member.label() + " is a learner, which etcd does not defragment.");
+            }
             boolean isLeader = leader.isPresent() && leader.get().equals(member.id());
-            String explanation = (isLeader ? "Leader (transfers leadership first)." : "Follower.")
+            String role = member.learner() ? "Learner." : "Follower.";
+            String explanation = (isLeader ? "Leader (transfers leadership first)." : role)
                     + (request.ifRequired() ? " Skipped unless a restart is pending." : "");
             RolloutMemberView view =
                     RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
@@ -281,9 +304,6 @@ public final class RolloutPlanner {
                 throw invalid((matches.isEmpty() ? "No member is named '" : "Several members are named '") + name
                         + "'. Members: " + Member.labels(members) + ".");
             }
-            if (matches.get(0).learner()) {
-                throw invalid(matches.get(0).label() + " is a learner. Rollouts include only voters.");
-            }
             if (!selected.contains(matches.get(0))) {
                 selected.add(matches.get(0));
             }
@@ -310,8 +330,8 @@ public final class RolloutPlanner {
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
         List<String> overrides = plan.view().overrides();
-        List<GateView> gates = new ArrayList<>(stopGates.apply(
-                OperationRequest.of(plan.view().kind().operation()).withOverrides(overrides)));
+        List<GateView> gates = new ArrayList<>(Rollout.restrictOverrides(stopGates.apply(
+                OperationRequest.of(plan.view().kind().operation()).withOverrides(overrides))));
         GateView membersHealthy = checkMembersHealthy(cluster);
         boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);
         boolean othersUnhealthy = Gate.failed(gates).stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY));

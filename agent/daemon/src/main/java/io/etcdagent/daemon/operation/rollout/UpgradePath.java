@@ -120,16 +120,6 @@ final class UpgradePath {
                         "Upgrade to the latest release of etcd " + oldest.minorVersion() + " first.");
             }
         }
-        Map<Member, EtcdVersion> versions = versions(cluster);
-        List<Member> learners = cluster.members().stream()
-                .flatMap(list -> list.members().stream())
-                .filter(member -> member.learner() && !target.equals(versions.get(member)))
-                .toList();
-        if (!learners.isEmpty()) {
-            return fail(
-                    "An upgrade includes only voters, so it would leave out " + Member.labels(learners) + ".",
-                    "Promote or remove each learner, or install etcd " + target + " on it first.");
-        }
         return GateView.pass(GateId.UPGRADE_PATH, "Upgrading from etcd " + oldest + " to " + target + " is supported.");
     }
 

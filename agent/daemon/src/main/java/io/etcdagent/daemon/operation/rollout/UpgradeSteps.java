@@ -220,6 +220,12 @@ public final class UpgradeSteps {
                             + target.minorVersion() + ".");
             return rollout.end(RolloutState.SUCCEEDED, notice, time.timestamp());
         }
+        if (!unconfirmed.isEmpty() && unconfirmed.stream().allMatch(member -> member.learner() && rollout.member(member.id()).isEmpty())) {
+            Notice notice = Notice.of(rollout.successSummary())
+                    .withDetail("All voters run etcd " + target + ". Install it on " + Member.labels(unconfirmed)
+                            + " too: etcd raises the cluster version only when the learners run it.");
+            return rollout.end(RolloutState.SUCCEEDED, notice, time.timestamp());
+        }
         if (clusterVersionWait == null || !isCurrent(clusterVersionWait, rollout)) {
             clusterVersionWait = new Wait(rollout.authorization(), time.after(CLUSTER_VERSION_TIMEOUT));
         }

@@ -132,7 +132,8 @@ class StopGatesTest extends AbstractGatesTest {
                         threeMembers().unstarted(4, true),
                         "unstarted learner",
                         "all-members-started no-learner-joining"),
-                failing(threeMembers().learner(4), "learner catching up", "no-learner-joining"),
+                failing(threeMembers().learner(4).applied(4, 1), "learner catching up", "no-learner-joining"),
+                passing(threeMembers().learner(4), "standby learner"),
                 failing(threeMembers().learner(4).unreachable(4), "unreachable learner", "no-learner-joining"),
                 failing(threeMembers().reportsLearner(2), "peer reports being a learner", "no-learner-joining"),
                 failing(threeMembers().alarm(2, "NOSPACE"), "alarm active", "no-alarm"),
@@ -142,7 +143,7 @@ class StopGatesTest extends AbstractGatesTest {
                         threeMembers().reportsLeader(2, id(9)).reportsLeader(3, id(9)),
                         "peers report an unlisted leader",
                         "one-leader"),
-                failing(learnerAsLeader, "peers report a learner as leader", "no-learner-joining one-leader"),
+                failing(learnerAsLeader, "peers report a learner as leader", "one-leader"),
                 passing(threeMembers().reportsLeader(1, id(2)), "only the local member reports another leader"),
                 passing(threeMembers().applied(3, COMMIT_INDEX - 1000), "voter lag at the limit"),
                 failing(threeMembers().applied(3, COMMIT_INDEX - 1001), "voter lag above the limit", "caught-up"),
@@ -170,7 +171,7 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(
                         threeMembers().unreachable(2).learner(4).learner(5),
                         "learners do not count toward the quorum",
-                        "no-learner-joining " + UNREACHABLE_GATES),
+                        UNREACHABLE_GATES),
                 failing(
                         threeMembers().unreachable(2).allowOutage(),
                         "one of three down, outage accepted",
@@ -209,15 +210,15 @@ class StopGatesTest extends AbstractGatesTest {
                         ClusterFixture.of(1).unstarted(2, false).allowOutage(),
                         "two members, outage accepted, peer unstarted",
                         "all-members-started one-leader " + UNREACHABLE_GATES),
-                failing(localLearner, "local learner and two voters", "no-learner-joining"),
+                passing(localLearner, "local learner and two voters"),
                 failing(
                         ClusterFixture.of(1).learner(1).allowOutage(),
                         "no voters, outage accepted",
-                        "quorum-after-stop no-learner-joining"),
+                        "quorum-after-stop"),
                 failing(
                         ClusterFixture.of(1).learner(2),
                         "one voter and one learner",
-                        "quorum-after-stop no-learner-joining"));
+                        "quorum-after-stop"));
     }
 
     private static Stream<GateCase> coordinationCases() {

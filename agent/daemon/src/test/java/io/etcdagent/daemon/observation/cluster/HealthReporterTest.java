@@ -102,7 +102,7 @@ class HealthReporterTest {
                 degraded(
                         ClusterFixture.of(2).unstarted(3, false),
                         "(unstarted) (8000000000000003) was added but has not joined yet."),
-                degraded(ClusterFixture.of(2).learner(3), M3 + " is a learner that has not been promoted."),
+                degraded(ClusterFixture.of(2).learner(3).applied(3, 1), M3 + " is a learner that has not caught up."),
                 degraded(
                         threeMembers().version(3, "3.5.9"),
                         "Members run different etcd versions: 3.4.23 on " + M1 + ", " + M2 + "; 3.5.9 on " + M3 + "."),

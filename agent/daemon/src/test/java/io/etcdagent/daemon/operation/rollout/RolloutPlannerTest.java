@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -24,7 +25,7 @@ final class RolloutPlannerTest {
                 .withMembers(members)
                 .withTargetVersion(target)
                 .withDryRun(true);
-        return RolloutPlanner.planMembers(request, cluster.cluster(), RolloutFixture.NOW);
+        return RolloutPlanner.planMembers(request, cluster.cluster(), List.of(ClusterFixture.member(4, "m4", true)), RolloutFixture.NOW);
     }
 
     private static List<String> names(List<RolloutMemberView> members) {
@@ -54,14 +55,18 @@ final class RolloutPlannerTest {
     }
 
     @Test
-    void planMembers_unknownMemberOrLearner_isRefused() {
+    void planMembers_unknownMember_isRefused() {
         assertEquals(
                 List.of("No member is named 'm9'. Members: m1 (8000000000000001), m2 (8000000000000002), m3"
                         + " (8000000000000003), m4 (8000000000000004)."),
                 refusalDetails(List.of("m9")));
-        assertEquals(
-                List.of("m4 (8000000000000004) is a learner. Rollouts include only voters."),
-                refusalDetails(List.of("m4")));
+        }
+
+    @Test
+    void planMembers_namedLearner_isRestartedButNotDefragmented() throws RequestRefusedException {
+        assertEquals(List.of("m4"), names(plan(List.of("m4"), null)));
+        RolloutRequest defragment = RolloutRequest.of(RolloutKind.DEFRAGMENT).withMembers(List.of("m4"));
+        assertThrows(RequestRefusedException.class, () -> RolloutPlanner.planMembers(defragment, cluster.cluster(), List.of(), RolloutFixture.NOW));
     }
 
     @Test

@@ -61,14 +61,12 @@ final class UpgradePathTest {
     }
 
     @Test
-    void check_learner_failsUnlessItRunsTarget() {
+    void check_learner_countsLikeAnyMember() {
         ClusterFixture cluster = cluster("3.6.17").learner(4).version(4, "3.6.17");
         EtcdVersion target = version("3.7.4");
 
-        assertFalse(UpgradePath.check(target, cluster.cluster()).passed());
-        assertTrue(
-                UpgradePath.check(target, cluster.version(4, "3.7.4").cluster()).passed());
-        assertFalse(UpgradePath.check(target, cluster.unreachable(4).cluster()).passed());
+        assertTrue(UpgradePath.check(target, cluster.cluster()).passed());
+        assertFalse(UpgradePath.check(target, cluster.version(4, "3.5.32").cluster()).passed());
     }
 
     @Test
