@@ -57,7 +57,7 @@ scenario_guard_passes_stop_and_cancels_restart_that_costs_quorum() {
 # Such a member still answers status requests, and names its leader.
 scenario_guard_quorum_with_hung_follower() {
     assert for_each_host enable_guard && assert make_leader host1 && delay_syncs host3 200s && assert await 20 fails_reads host3 &&
-        assert restart_is_canceled host1 && assert guard_reports host1 'cannot serve linearizable reads' && stop_fault && assert no_write_was_lost
+        assert restart_is_canceled host1 && assert guard_reports host1 'would lose its quorum' && stop_fault && assert no_write_was_lost
 }
 
 # The former leader goes on to report itself as the leader.

@@ -29,14 +29,13 @@ scenario_standby_learner() {
         assert on_host "$spare" systemctl start etcd && assert await 30 api_reports "$spare" '/v1/health?fresh=true' '"learner":true' || return 1
     await 10 agent_reports_healthy "$voter"
     assert exits_with 0 ctl "$voter" health && assert await 30 agent_reports_healthy "$spare" && assert exits_with 0 ctl "$spare" health &&
-        pid=$(main_pid "$spare" etcd) && assert exits_with 0 ctl "$voter" rolling-restart --settle 0 && assert [ "$(main_pid "$spare" etcd)" != "$pid" ] &&
+        pid=$(main_pid "$spare" etcd) && assert exits_with 0 ctl "$voter" rolling-restart -y --settle 0 && assert [ "$(main_pid "$spare" etcd)" != "$pid" ] &&
         assert exits_with 0 ctl "$voter" defragment --cluster --dry-run || return 1
     # etcd allows no second learner.
-    voter=$(first_follower)
     assert on_host "$voter" sh -c "systemctl stop etcd && rm -r $(data_directory)/member" &&
         assert exits_with 0 ctl "$voter" recover --yes --settle 0 && assert await_idle_cluster || return 1
     # A rollout takes no override for this gate.
-    assert on_host "$spare" systemctl stop etcd && assert exits_with 3 ctl "$voter" rolling-restart &&
+    assert on_host "$spare" systemctl stop etcd && assert exits_with 3 ctl "$voter" rolling-restart -y &&
         assert output_contains no-learner-joining && assert output_lacks overrid &&
         assert exits_with 0 ctl "$voter" remove "$spare" --yes && host_destroy "$spare"
 }

@@ -1140,7 +1140,7 @@ components:
       type: object
       required: [members, voters, healthyVoters]
       properties:
-        members: { type: integer, format: int32, description: The number of healthy voters in excess of the quorum. }
+        members: { type: integer, format: int32, description: "How many voters can fail, whichever they are. Lost links between the voters can lower it." }
         voters: { type: integer, format: int32 }
         healthyVoters: { type: integer, format: int32 }
 
@@ -1685,14 +1685,14 @@ components:
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously on each member. Defaults to 2. }
         members:
           type: array
-          description: The member names or hexadecimal IDs. Defaults to all voters.
+          description: The member names or hexadecimal IDs. Defaults to all voters and, except for a defragmentation, the learners that have a running agent.
           items: { type: string }
         targetVersion:
           type: string
           pattern: "^[1-9]([.][0-9]+){2}$"
           description: |
             Required for an upgrade. The etcd release to run, such as 3.6.17, which is passed as the hook's argument.
-            An upgrade always includes all voters.
+            An upgrade always includes all voters, and the learners that have a running agent.
         dryRun: { type: boolean, default: false, description: Only plan the rollout and check the gates. }
         window:
           type: string

@@ -9,7 +9,8 @@ import org.jspecify.annotations.Nullable;
  * The body of {@code POST /v1/rollouts}. See {@link OperationRequest} for the fields common to both requests.
  *
  * @param kind the operation to run on each member. Defaults to a restart
- * @param members the member names or hexadecimal IDs. Defaults to all voters
+ * @param members the member names or hexadecimal IDs. Defaults to all voters and, except for a defragmentation, the
+ *     learners that have a running agent
  * @param targetVersion the etcd release that an upgrade installs, such as {@code 3.6.17}
  * @param dryRun whether to plan the rollout and check the gates without starting it
  * @param window the maintenance window, such as {@code Sat 02:00-05:00}. No member is stopped outside the window
@@ -28,12 +29,12 @@ public record RolloutRequest(
         @Nullable String window,
         @Nullable List<String> overrides) {
 
-    /** Returns a request with no fields set, which restarts all voters. */
+    /** Returns a request with no fields set, which restarts all members. */
     public static RolloutRequest defaults() {
         return new Builder(null).build();
     }
 
-    /** Returns a request for all voters with default options. */
+    /** Returns a request for all members with default options. */
     public static RolloutRequest of(RolloutKind kind) {
         return new Builder(kind).build();
     }

@@ -550,7 +550,8 @@ public final class Backups implements AutoCloseable {
             // An empty name selects the local member. A learner of etcd 3.4 sends no snapshot.
             String source = view.localMember()
                     .filter(Member::learner)
-                    .flatMap(learner -> candidates(view, Optional.empty()).stream().findFirst())
+                    .flatMap(learner ->
+                            candidates(view, Optional.empty()).stream().findFirst())
                     .map(voter -> voter.member().id().hex())
                     .orElse("");
             backup = files.create(memberFinder.find(source), localNode.member(), deleteExpired, onProgress);

@@ -177,7 +177,8 @@ public final class Guard {
                 if (lockFailure == null && othersKeepQuorum(recentView())) {
                     // Only a new leader puts the links between the others to use, so they are checked again.
                     transfer = transferLeadership();
-                    if (transfer.isEmpty() || othersKeepQuorum(health.refreshOrUnknown().cluster())) {
+                    if (transfer.isEmpty()
+                            || othersKeepQuorum(health.refreshOrUnknown().cluster())) {
                         return ruling;
                     }
                 }

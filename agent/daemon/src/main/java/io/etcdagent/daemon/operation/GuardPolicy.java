@@ -101,7 +101,9 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     }
 
     private static boolean isReady(ClusterView cluster, Member member) {
-        return cluster.observation(member.id()).filter(MemberObservation::isReady).isPresent();
+        return cluster.observation(member.id())
+                .filter(MemberObservation::isReady)
+                .isPresent();
     }
 
     /** Returns the ruling for a job that cannot make things worse. The other methods require that there is none. */
@@ -212,7 +214,8 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     /** A restarting etcd closes its ports only briefly, and then listens without responding until it is ready. */
     private boolean mayBeRestarting(Member voter, Job job) {
         Duration restartTimeout = cluster.liveness(voter) == Liveness.ALIVE ? UNRECORDED_START_TIMEOUT : SLOW_SLOT;
-        return isDown(cluster, voter) && isDownForLessThan(voter.id(), job == Job.REBOOT ? REBOOT_TIMEOUT : restartTimeout);
+        return isDown(cluster, voter)
+                && isDownForLessThan(voter.id(), job == Job.REBOOT ? REBOOT_TIMEOUT : restartTimeout);
     }
 
     /**
@@ -230,7 +233,8 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
 
     /** Returns whether each observation has to wait several seconds for a member that does not respond. */
     private boolean isObservationSlow() {
-        return cluster.observations().stream().anyMatch(member -> isDown(cluster, member.member()) && member.liveness() != Liveness.DEAD);
+        return cluster.observations().stream()
+                .anyMatch(member -> isDown(cluster, member.member()) && member.liveness() != Liveness.DEAD);
     }
 
     private boolean isDownForLessThan(MemberId id, Duration limit) {

@@ -84,7 +84,8 @@ public final class MemberRemoval {
             throw new EtcdException(EtcdException.Kind.REFUSED, "the remaining voters would have no quorum");
         }
         Optional<MemberObservation> leader = cluster.observation(member).filter(MemberObservation::isLeader);
-        Optional<MemberObservation> successor = RemainingQuorum.of(cluster).without(member).bestLeader();
+        Optional<MemberObservation> successor =
+                RemainingQuorum.of(cluster).without(member).bestLeader();
         if (leader.isPresent() && successor.isPresent()) {
             connections
                     .get(leader.get().endpoint().orElseThrow())

@@ -193,7 +193,8 @@ public final class SafeStop {
             run.reportProgress(node.label() + " is not the leader");
             return;
         }
-        LeadershipTransfer planned = LeadershipTransfer.plan(cluster, node.member()).orElse(null);
+        LeadershipTransfer planned =
+                LeadershipTransfer.plan(cluster, node.member()).orElse(null);
         if (planned == null) {
             run.reportProgress("no other voter can become the leader; continuing because an outage is allowed");
             return;
@@ -303,7 +304,9 @@ public final class SafeStop {
     public void recheck() throws OperationAbortedException {
         checkDeadline = run.time().after(MAX_CHECK_AGE);
         List<GateView> failedGates = Gate.failed(gates.apply(new GateStage(run.request(), run, claim(), true)));
-        if (transfer != null && failedGates.stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) || gate.is(GateId.QUORUM_AFTER_STOP))) {
+        if (transfer != null
+                && failedGates.stream()
+                        .anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) || gate.is(GateId.QUORUM_AFTER_STOP))) {
             transfer.revert(connections);
         }
         if (!failedGates.isEmpty()) {

@@ -29,8 +29,14 @@ class LostLinkSimulationTest {
         private Cluster(Scheduler scheduler, int size) {
             fixture = new RepairFixture(scheduler, size);
             String name = fixture.etcd.leader().orElseThrow();
-            leader = fixture.hosts.stream().filter(host -> host.name().equals(name)).findFirst().orElseThrow();
-            followers = fixture.hosts.stream().map(SimulatedHost::name).filter(host -> !host.equals(name)).toList();
+            leader = fixture.hosts.stream()
+                    .filter(host -> host.name().equals(name))
+                    .findFirst()
+                    .orElseThrow();
+            followers = fixture.hosts.stream()
+                    .map(SimulatedHost::name)
+                    .filter(host -> !host.equals(name))
+                    .toList();
         }
 
         private void separate(int first, int second) {
@@ -70,7 +76,8 @@ class LostLinkSimulationTest {
 
             assertEquals(Verdict.DEGRADED, cluster.health().verdict());
             assertEquals(0, cluster.failureTolerance());
-            for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT, OperationKind.LEAVE)) {
+            for (OperationKind kind :
+                    List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT, OperationKind.LEAVE)) {
                 assertEquals(OperationState.REFUSED, cluster.run(kind), kind.name());
             }
             assertEquals(State.CANCELED, cluster.guardRestart());
@@ -100,7 +107,9 @@ class LostLinkSimulationTest {
             cluster.separate(2, 3);
 
             assertEquals(OperationState.SUCCEEDED, cluster.run(OperationKind.RESTART));
-            assertFalse(cluster.followers.subList(2, 4).contains(cluster.fixture.etcd.leader().orElseThrow()));
+            assertFalse(cluster.followers
+                    .subList(2, 4)
+                    .contains(cluster.fixture.etcd.leader().orElseThrow()));
         });
     }
 

@@ -84,7 +84,8 @@ final class SimulatedNetwork {
                     && !peer.id().equals(node.runningData().memberId())
                     && (!connected || outdatedPeerStatus.contains(node.host()))) {
                 long probes = 2 * (Duration.ofNanos(scheduler.nanos()).toSeconds() / (connected ? 30 : 5));
-                samples.append("\netcd_network_peer_round_trip_time_seconds_count{To=\"" + peer.id().hex() + "\"} " + probes);
+                samples.append("\netcd_network_peer_round_trip_time_seconds_count{To=\""
+                        + peer.id().hex() + "\"} " + probes);
             }
         }
         return samples.toString();

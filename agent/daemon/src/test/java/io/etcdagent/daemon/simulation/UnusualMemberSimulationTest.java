@@ -130,7 +130,11 @@ class UnusualMemberSimulationTest {
             SimulatedHost voter = fixture.pick(fixture.hosts);
 
             for (SimulatedHost host : List.of(voter, learner)) {
-                assertEquals(Verdict.HEALTHY, host.call(api -> api.health().freshHealth()).orElseThrow().verdict());
+                assertEquals(
+                        Verdict.HEALTHY,
+                        host.call(api -> api.health().freshHealth())
+                                .orElseThrow()
+                                .verdict());
             }
             assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.RESTART)));
             assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.DEFRAGMENT)));
@@ -138,7 +142,9 @@ class UnusualMemberSimulationTest {
             voter.unit().stopManually();
             voter.wipeData();
             fixture.settle();
-            assertEquals(RepairAction.RECOVER, RepairPlanner.plan(voter.assess().orElseThrow()).action());
+            assertEquals(
+                    RepairAction.RECOVER,
+                    RepairPlanner.plan(voter.assess().orElseThrow()).action());
             assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.RECOVER)));
             EtcdData data = voter.data().orElseThrow();
             assertTrue(data.membership().isVoter(data.memberId()));

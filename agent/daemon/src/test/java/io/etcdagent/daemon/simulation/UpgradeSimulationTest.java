@@ -214,12 +214,17 @@ class UpgradeSimulationTest {
     void rollout_learnerIsDown_offersNoOverride() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
-            UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture).unit().stopManually();
+            UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture)
+                    .unit()
+                    .stopManually();
 
             cluster.fixture.settle();
-            RolloutRequest request = RolloutRequest.defaults().withMembers(List.of("host1")).withDryRun(true);
+            RolloutRequest request =
+                    RolloutRequest.defaults().withMembers(List.of("host1")).withDryRun(true);
 
-            List<GateView> failed = Gate.failed(cluster.call(api -> api.rollouts().startRollout(request, Optional.empty(), OPERATOR)).gates());
+            List<GateView> failed =
+                    Gate.failed(cluster.call(api -> api.rollouts().startRollout(request, Optional.empty(), OPERATOR))
+                            .gates());
 
             assertTrue(failed.stream().anyMatch(gate -> gate.is(GateId.NO_LEARNER_JOINING)), failed.toString());
             assertTrue(failed.stream().allMatch(GateView::hard), failed.toString());

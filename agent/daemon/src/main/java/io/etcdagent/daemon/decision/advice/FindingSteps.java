@@ -93,7 +93,8 @@ public final class FindingSteps {
                                 .optional());
             case DISCONNECTED ->
                 List.of(
-                        NextStep.manual("Repair the network between the peer ports of " + names(finding.suspects(cluster))),
+                        NextStep.manual(
+                                "Repair the network between the peer ports of " + names(finding.suspects(cluster))),
                         there("To list the firewall rules and routes", "nft list ruleset; iptables-save; ip route")
                                 .optional());
             case CRASHING, CRASHED ->

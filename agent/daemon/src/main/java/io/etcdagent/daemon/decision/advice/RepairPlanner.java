@@ -732,7 +732,9 @@ public final class RepairPlanner {
 
     private boolean mustJoinAsLearner() {
         return needsReplacement()
-                && (needsJoin() || !new MemberList(target.members().orElseThrow().clusterId(), otherVoters()).toleratesUnstartedVoter());
+                && (needsJoin()
+                        || !new MemberList(target.members().orElseThrow().clusterId(), otherVoters())
+                                .toleratesUnstartedVoter());
     }
 
     private Plan resolveJoiningMember() {

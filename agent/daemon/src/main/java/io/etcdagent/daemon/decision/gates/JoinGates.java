@@ -338,7 +338,11 @@ public final class JoinGates {
     }
 
     private static GateResult noLearnerJoining(JoinContext context) {
-        return StopGates.noOtherLearner(context.remainingMembers().all().stream().filter(Member::learner).toList(), context.cluster());
+        return StopGates.noOtherLearner(
+                context.remainingMembers().all().stream()
+                        .filter(Member::learner)
+                        .toList(),
+                context.cluster());
     }
 
     /** Replaces the advice of the shared gate, whose commands would run against this agent's current cluster. */

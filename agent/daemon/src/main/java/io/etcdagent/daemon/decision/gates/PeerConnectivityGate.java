@@ -36,8 +36,10 @@ public final class PeerConnectivityGate {
         if (failure.isPresent()) {
             return fail(failure.get().describeWithSource(cluster) + " This member might not rejoin after a stop.");
         }
-        RemainingQuorum others = RemainingQuorum.of(cluster).without(cluster.localId().orElse(MemberId.NONE));
-        List<Member> flapping = others.voters().stream().filter(cluster::isFlapping).toList();
+        RemainingQuorum others =
+                RemainingQuorum.of(cluster).without(cluster.localId().orElse(MemberId.NONE));
+        List<Member> flapping =
+                others.voters().stream().filter(cluster::isFlapping).toList();
         return flapping.isEmpty() || others.without(flapping::contains).answer() == Answer.YES
                 ? pass("No new connection to a running peer has failed.")
                 : fail("The quorum would depend on " + Member.labels(flapping)

@@ -213,7 +213,8 @@ public final class StopGates {
                             + others.quorum().describeLostLinks())
                     .withCause(GateId.QUORUM_AFTER_STOP);
         }
-        return pass(others.voters().isEmpty() ? "There is no other voter." : "Healthy: " + labels(others.voters()) + ".");
+        return pass(
+                others.voters().isEmpty() ? "There is no other voter." : "Healthy: " + labels(others.voters()) + ".");
     }
 
     /**
@@ -271,7 +272,8 @@ public final class StopGates {
     static GateResult noOtherLearner(List<Member> learners, ClusterView cluster) {
         return !learners.isEmpty() && learners.stream().allMatch(cluster::isStandby)
                 ? fail(
-                                "This host must join as a learner, but etcd allows no other beside " + labels(learners) + ".",
+                                "This host must join as a learner, but etcd allows no other beside " + labels(learners)
+                                        + ".",
                                 "Promote or remove that learner first.")
                         .withCause(GateId.NO_OTHER_DISRUPTION)
                 : noMemberJoining(learners);
@@ -325,7 +327,7 @@ public final class StopGates {
     }
 
     /**
-     * Passes if no other voter lags by more than {@link #MAX_LAG}. While the local member is down, a lagging voter
+     * Passes if no other voter lags by more than {@link ClusterView#MAX_LAG}. While the local member is down, a lagging voter
      * would delay all writes, as well as the reads that it serves.
      */
     static GateResult caughtUp(OtherMembers others) {

@@ -184,7 +184,8 @@ public record ClusterView(
 
         /** Returns whether the member follows a leader, or rejects this agent, which etcd does only once it is ready. */
         public boolean isReady() {
-            return rejectsAgent || status.filter(value -> !value.leader().isNone()).isPresent();
+            return rejectsAgent
+                    || status.filter(value -> !value.leader().isNone()).isPresent();
         }
 
         public boolean isLeader() {
@@ -249,7 +250,8 @@ public record ClusterView(
         return member.learner()
                 && isServing(member)
                 && status(member.id())
-                        .filter(status -> !status.leader().isNone() && maxCommitIndex() - status.raftAppliedIndex() <= MAX_LAG)
+                        .filter(status ->
+                                !status.leader().isNone() && maxCommitIndex() - status.raftAppliedIndex() <= MAX_LAG)
                         .isPresent();
     }
 
@@ -538,7 +540,8 @@ public record ClusterView(
     /** Returns whether the member has no problem of its own, and is expected to reconnect. */
     boolean isReliable(Member member) {
         return problems(member).isEmpty()
-                && findingsAbout(member).stream().noneMatch(finding -> isUnreliable(finding) && !finding.isWarning(this));
+                && findingsAbout(member).stream()
+                        .noneMatch(finding -> isUnreliable(finding) && !finding.isWarning(this));
     }
 
     private static boolean isUnreliable(Finding finding) {

@@ -116,7 +116,8 @@ public record Finding(
         return switch (symptom) {
             case CERTIFICATE_UNUSABLE, CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, CA_NOT_RELOADED, NOT_TLS -> peers;
             case CERTIFICATE_REJECTED, ETCD_CANNOT_CONNECT -> List.of(member);
-            case DISCONNECTED -> Stream.concat(Stream.of(member), peers.stream()).toList();
+            case DISCONNECTED ->
+                Stream.concat(Stream.of(member), peers.stream()).toList();
             case ELECTIONS -> List.of();
             default -> peers.isEmpty() || affectsAll ? List.of(member) : peers;
         };

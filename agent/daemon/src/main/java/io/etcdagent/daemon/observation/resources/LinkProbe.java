@@ -80,7 +80,8 @@ public final class LinkProbe {
         }
 
         private boolean isCurrent(long now, boolean onDemand) {
-            boolean attentive = succeeded && (onDemand || inactivePeers.keySet().stream().anyMatch(this::reportsLost));
+            boolean attentive =
+                    succeeded && (onDemand || inactivePeers.keySet().stream().anyMatch(this::reportsLost));
             return now - nanos < (attentive ? ATTENTIVE_MAX_AGE : ROUTINE_MAX_AGE).toNanos();
         }
     }
@@ -107,7 +108,8 @@ public final class LinkProbe {
         cluster.servingVoters().stream()
                 .flatMap(voter -> cluster.observation(voter.id()).stream())
                 .filter(voter -> !voter.isLeader() && reportsActivePeers(voter))
-                .forEach(voter -> followers.put(voter.member().id(), voter.endpoint().orElseThrow()));
+                .forEach(voter ->
+                        followers.put(voter.member().id(), voter.endpoint().orElseThrow()));
         if (followers.size() < 2) {
             scrapes.clear();
             return cluster;

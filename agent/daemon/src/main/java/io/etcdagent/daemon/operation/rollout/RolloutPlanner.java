@@ -152,7 +152,9 @@ public final class RolloutPlanner {
         String id = Operations.newId(time);
         List<String> notes = new ArrayList<>();
         leftOut.forEach(learner -> notes.add("The learner " + learner.label() + " is not included, because "
-                + (kind == RolloutKind.DEFRAGMENT ? "etcd does not defragment learners." : "it has no running agent.")));
+                + (kind == RolloutKind.DEFRAGMENT
+                        ? "etcd does not defragment learners."
+                        : "it has no running agent.")));
         UpgradeView upgrade = null;
         EtcdVersion target = targetVersion(request).orElse(null);
         if (target != null) {
@@ -196,13 +198,19 @@ public final class RolloutPlanner {
 
     /** A learner needs new settings and versions like any member, but must not hold up the voters if it cannot take part. */
     private List<Member> findLearnersToLeaveOut(RolloutKind kind, ClusterView cluster) throws RequestRefusedException {
-        List<Member> learners = allMembers(cluster).stream().filter(Member::learner).toList();
-        if (learners.isEmpty() || kind == RolloutKind.DEFRAGMENT || cluster.servingVoters().isEmpty()) {
+        List<Member> learners =
+                allMembers(cluster).stream().filter(Member::learner).toList();
+        if (learners.isEmpty()
+                || kind == RolloutKind.DEFRAGMENT
+                || cluster.servingVoters().isEmpty()) {
             return learners;
         }
         try {
-            List<String> registered = registry.agents().stream().map(AgentView::memberId).toList();
-            return learners.stream().filter(learner -> !registered.contains(learner.id().hex())).toList();
+            List<String> registered =
+                    registry.agents().stream().map(AgentView::memberId).toList();
+            return learners.stream()
+                    .filter(learner -> !registered.contains(learner.id().hex()))
+                    .toList();
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e);
         }
@@ -255,12 +263,15 @@ public final class RolloutPlanner {
      *
      * @param leftOut the members to omit if the request names none
      */
-    static List<RolloutMemberView> planMembers(RolloutRequest request, ClusterView cluster, List<Member> leftOut, String now)
+    static List<RolloutMemberView> planMembers(
+            RolloutRequest request, ClusterView cluster, List<Member> leftOut, String now)
             throws RequestRefusedException {
         List<String> names = request.members();
         List<Member> selected = names == null
-                ? allMembers(cluster).stream().filter(member -> !leftOut.contains(member)).toList()
- : resolveMembers(names, allMembers(cluster));
+                ? allMembers(cluster).stream()
+                        .filter(member -> !leftOut.contains(member))
+                        .toList()
+                : resolveMembers(names, allMembers(cluster));
         Optional<MemberId> leader = cluster.statuses()
                 .filter(MemberStatus::isLeader)
                 .map(MemberStatus::memberId)

@@ -220,7 +220,10 @@ public final class UpgradeSteps {
                             + target.minorVersion() + ".");
             return rollout.end(RolloutState.SUCCEEDED, notice, time.timestamp());
         }
-        if (!unconfirmed.isEmpty() && unconfirmed.stream().allMatch(member -> member.learner() && rollout.member(member.id()).isEmpty())) {
+        if (!unconfirmed.isEmpty()
+                && unconfirmed.stream()
+                        .allMatch(member ->
+                                member.learner() && rollout.member(member.id()).isEmpty())) {
             Notice notice = Notice.of(rollout.successSummary())
                     .withDetail("All voters run etcd " + target + ". Install it on " + Member.labels(unconfirmed)
                             + " too: etcd raises the cluster version only when the learners run it.");

@@ -76,7 +76,8 @@ final class RepairPlannerTest {
         ONE_ROLLED_BACK,
         ALL_DEAD,
         ALL_UNREACHABLE,
-        LEARNER,
+        STANDBY_LEARNER,
+        LAGGING_LEARNER,
         UNSTARTED
     }
 
@@ -115,7 +116,8 @@ final class RepairPlannerTest {
                 case ONE_ROLLED_BACK -> fixture.rolledBack(size);
                 case ALL_DEAD -> IntStream.rangeClosed(2, size).forEach(fixture::unreachable);
                 case ALL_UNREACHABLE -> IntStream.rangeClosed(2, size).forEach(fixture::absent);
-                case LEARNER -> fixture.learner(9);
+                case STANDBY_LEARNER -> fixture.learner(9);
+                case LAGGING_LEARNER -> fixture.learner(9).applied(9, 1);
                 case UNSTARTED -> fixture.unstarted(9, true);
             }
             switch (incident) {
@@ -267,7 +269,7 @@ final class RepairPlannerTest {
             World world, Assessment state, Plan plan, Map<String, List<GateView>> gatesByCommand) {
         if (plan.steps().isEmpty()) {
             boolean healthy = world.process() == ProcessState.SERVING
-                    && world.peers() == Peers.HEALTHY
+                    && (world.peers() == Peers.HEALTHY || world.peers() == Peers.STANDBY_LEARNER)
                     && world.incident() == Incident.NONE
                     && !state.needsNewData();
             return healthy ? Optional.empty() : Optional.of("no row applies");

@@ -178,7 +178,10 @@ class RecoverGatesTest extends AbstractGatesTest {
                 failing(localDown().reportsMemberId(3, id(2)), "peer reports the ID of another member", QUORUM_GATE),
                 failing(localDown().learner(4).applied(4, 1), "learner catching up", "no-learner-joining"),
                 passing(localDown().learner(4), "standby learner"),
-                failing(ClusterFixture.withFailedLocalMember(2).removed(1).learner(3), "standby learner and a single voter", "no-learner-joining"),
+                failing(
+                        ClusterFixture.withFailedLocalMember(2).removed(1).learner(3),
+                        "standby learner and a single voter",
+                        "no-learner-joining"),
                 failing(localDown().unstarted(4, true), "unstarted learner", "no-learner-joining"),
                 failing(localDown().unstarted(4, false), "unstarted voter", "no-learner-joining " + QUORUM_GATE),
                 failing(

@@ -215,10 +215,7 @@ class StopGatesTest extends AbstractGatesTest {
                         ClusterFixture.of(1).learner(1).allowOutage(),
                         "no voters, outage accepted",
                         "quorum-after-stop"),
-                failing(
-                        ClusterFixture.of(1).learner(2),
-                        "one voter and one learner",
-                        "quorum-after-stop"));
+                failing(ClusterFixture.of(1).learner(2), "one voter and one learner", "quorum-after-stop"));
     }
 
     private static Stream<GateCase> coordinationCases() {

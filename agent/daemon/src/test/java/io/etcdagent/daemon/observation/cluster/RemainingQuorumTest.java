@@ -35,12 +35,15 @@ class RemainingQuorumTest {
 
     @Test
     void answer_voterMayStillVote_isUnknown() {
-        assertAnswer(Answer.UNKNOWN, ClusterFixture.of(3).readFails(1).readFails(2).readFails(3));
+        assertAnswer(
+                Answer.UNKNOWN, ClusterFixture.of(3).readFails(1).readFails(2).readFails(3));
         assertAnswer(Answer.UNKNOWN, ClusterFixture.of(3).tlsFails(3, TlsFailure.CLIENT_REJECTED));
         assertAnswer(Answer.UNKNOWN, ClusterFixture.of(3).rolledBack(3));
         // m1 could not serve without one of them.
         assertAnswer(Answer.UNKNOWN, ClusterFixture.of(3).readFails(2).readFails(3));
-        assertAnswer(Answer.UNKNOWN, ClusterFixture.of(3).unreachable(2, Liveness.ALIVE).unreachable(3, Liveness.ALIVE));
+        assertAnswer(
+                Answer.UNKNOWN,
+                ClusterFixture.of(3).unreachable(2, Liveness.ALIVE).unreachable(3, Liveness.ALIVE));
     }
 
     @Test
@@ -59,7 +62,8 @@ class RemainingQuorumTest {
 
     @Test
     void answer_fiveVoters_needsOneThatReachesTwoOthers() {
-        ClusterFixture chain = ClusterFixture.of(5).disconnected(2, 4, 2).disconnected(2, 5, 2).disconnected(3, 5, 2);
+        ClusterFixture chain =
+                ClusterFixture.of(5).disconnected(2, 4, 2).disconnected(2, 5, 2).disconnected(3, 5, 2);
 
         assertAnswer(Answer.YES, chain);
         assertAnswer(Answer.NO, chain.disconnected(3, 4, 2));
@@ -67,7 +71,8 @@ class RemainingQuorumTest {
 
     @Test
     void bestLeader_lostLink_prefersConnectedToMoreRecent() {
-        ClusterFixture fixture = ClusterFixture.of(5).disconnected(2, 3, 1).disconnected(3, 5, 2).applied(4, 1);
+        ClusterFixture fixture =
+                ClusterFixture.of(5).disconnected(2, 3, 1).disconnected(3, 5, 2).applied(4, 1);
 
         assertEquals(id(4), others(fixture).bestLeader().orElseThrow().member().id());
     }
@@ -78,12 +83,16 @@ class RemainingQuorumTest {
         ClusterFixture fixture = ClusterFixture.of(voters);
         IntStream.rangeClosed(healthy + 1, voters).forEach(fixture::unreachable);
 
-        assertEquals(new FailureTolerance(expected, voters, healthy), fixture.cluster().failureTolerance());
+        assertEquals(
+                new FailureTolerance(expected, voters, healthy),
+                fixture.cluster().failureTolerance());
     }
 
     @Test
     void failureTolerance_lostLinks_assumesWorstFailures() {
-        assertEquals(new FailureTolerance(0, 3, 3), ClusterFixture.of(3).disconnected(2, 3, 1).cluster().failureTolerance());
+        assertEquals(
+                new FailureTolerance(0, 3, 3),
+                ClusterFixture.of(3).disconnected(2, 3, 1).cluster().failureTolerance());
         ClusterFixture five = ClusterFixture.of(5).disconnected(2, 3, 2);
         assertEquals(2, five.cluster().failureTolerance().members());
         assertEquals(1, five.disconnected(2, 4, 2).cluster().failureTolerance().members());

@@ -25,7 +25,8 @@ final class RolloutPlannerTest {
                 .withMembers(members)
                 .withTargetVersion(target)
                 .withDryRun(true);
-        return RolloutPlanner.planMembers(request, cluster.cluster(), List.of(ClusterFixture.member(4, "m4", true)), RolloutFixture.NOW);
+        return RolloutPlanner.planMembers(
+                request, cluster.cluster(), List.of(ClusterFixture.member(4, "m4", true)), RolloutFixture.NOW);
     }
 
     private static List<String> names(List<RolloutMemberView> members) {
@@ -60,13 +61,15 @@ final class RolloutPlannerTest {
                 List.of("No member is named 'm9'. Members: m1 (8000000000000001), m2 (8000000000000002), m3"
                         + " (8000000000000003), m4 (8000000000000004)."),
                 refusalDetails(List.of("m9")));
-        }
+    }
 
     @Test
     void planMembers_namedLearner_isRestartedButNotDefragmented() throws RequestRefusedException {
         assertEquals(List.of("m4"), names(plan(List.of("m4"), null)));
         RolloutRequest defragment = RolloutRequest.of(RolloutKind.DEFRAGMENT).withMembers(List.of("m4"));
-        assertThrows(RequestRefusedException.class, () -> RolloutPlanner.planMembers(defragment, cluster.cluster(), List.of(), RolloutFixture.NOW));
+        assertThrows(
+                RequestRefusedException.class,
+                () -> RolloutPlanner.planMembers(defragment, cluster.cluster(), List.of(), RolloutFixture.NOW));
     }
 
     @Test

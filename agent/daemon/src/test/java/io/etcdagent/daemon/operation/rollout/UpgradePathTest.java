@@ -66,7 +66,8 @@ final class UpgradePathTest {
         EtcdVersion target = version("3.7.4");
 
         assertTrue(UpgradePath.check(target, cluster.cluster()).passed());
-        assertFalse(UpgradePath.check(target, cluster.version(4, "3.5.32").cluster()).passed());
+        assertFalse(UpgradePath.check(target, cluster.version(4, "3.5.32").cluster())
+                .passed());
     }
 
     @Test
