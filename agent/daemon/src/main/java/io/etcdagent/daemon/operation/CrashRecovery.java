@@ -226,7 +226,7 @@ final class CrashRecovery {
     private OperationCheckpoint abandon(OperationCheckpoint checkpoint) {
         log.warn("Operation {} has failed, because the member was removed from the cluster", checkpoint.operationId());
         timer.disarm();
-        OperationCheckpoint failed = checkpoint.withState(OperationState.FAILED);
+        OperationCheckpoint failed = checkpoint.end(OperationState.FAILED, OperationOutcome.UNKNOWN);
         store.tryWrite(failed);
         return failed;
     }
@@ -646,7 +646,7 @@ final class CrashRecovery {
     }
 
     /**
-     * Removes the record and completes the checkpoint. Proceeds even if the rescue timer cannot be disarmed, because
+     * Removes the record and writes the outcome to the checkpoint. Proceeds even if the rescue timer cannot be disarmed, because
      * the record blocks operations on all other members.
      *
      * @param verified false if the member restarted with different peers or older data
@@ -667,21 +667,17 @@ final class CrashRecovery {
         }
         OperationCheckpoint running = state.running();
         if (running != null) {
-            OperationCheckpoint completed = toCompleted(running, verified);
-            store.write(verified ? completed : completed.withMismatch());
+            OperationOutcome outcome = CrashRecoveryPolicy.outcome(
+                    running,
+                    verified,
+                    isFromPreviousBoot(running),
+                    readUnitState().flatMap(UnitState::invocationId));
+            store.write(
+                    outcome == OperationOutcome.COMPLETED
+                            ? running.withPhase(Phase.CLEANUP).end(OperationState.SUCCEEDED, outcome)
+                            : running.end(OperationState.FAILED, outcome));
         }
         return new PendingWork.None();
-    }
-
-    private OperationCheckpoint toCompleted(OperationCheckpoint checkpoint, boolean verified) {
-        // An operation that reboots the host can succeed only after the next boot.
-        boolean rebooted = checkpoint.isReboot() && checkpoint.mayHaveStoppedEtcd() && isFromPreviousBoot(checkpoint);
-        boolean guarded = checkpoint.kind() == OperationKind.GUARD && checkpoint.mayHaveStoppedEtcd();
-        if ((rebooted || guarded) && verified) {
-            return checkpoint.withPhase(Phase.CLEANUP).withState(OperationState.SUCCEEDED);
-        }
-        return (wasRestarted(checkpoint) ? checkpoint.withPhase(Phase.START) : checkpoint)
-                .withState(OperationState.FAILED);
     }
 
     private boolean isFromPreviousBoot(OperationCheckpoint checkpoint) {
@@ -690,21 +686,6 @@ final class CrashRecovery {
         }
         String currentBootId = bootId.get().orElse(null);
         return currentBootId != null && !currentBootId.equals(checkpoint.bootId());
-    }
-
-    /**
-     * Returns whether etcd was restarted even though the agent crashed with the checkpoint in the stop phase. A rollout
-     * would otherwise restart the member again. Always false for a restart with a hook, because the hook did not run.
-     */
-    private boolean wasRestarted(OperationCheckpoint checkpoint) {
-        if (checkpoint.kind() != OperationKind.RESTART
-                || checkpoint.phase() != Phase.STOP
-                || checkpoint.hook() != null
-                || checkpoint.previousInvocationId() == null) {
-            return false;
-        }
-        String invocationId = readUnitState().flatMap(UnitState::invocationId).orElse(null);
-        return invocationId != null && !invocationId.equals(checkpoint.previousInvocationId());
     }
 
     /** Starts etcd if the disruption record shows that it should be running, and otherwise leaves it unchanged. */

@@ -71,6 +71,36 @@ final class CrashRecoveryPolicy {
     }
 
     /**
+     * Decides what an interrupted operation has done, once nothing remains to be done for it.
+     *
+     * @param verified false if the member has different peers or older data than before
+     * @param rebooted whether the host has rebooted since the operation began
+     * @param invocationId the current invocation of etcd, or empty if it is unknown
+     */
+    static OperationOutcome outcome(
+            OperationCheckpoint running, boolean verified, boolean rebooted, Optional<String> invocationId) {
+        if (!PhaseRules.mayHaveAffectedEtcd(running.kind(), running.phase())) {
+            return OperationOutcome.NO_EFFECT;
+        }
+        // A phase is written before it starts, so only the unit shows whether the stop has happened.
+        boolean stopping = running.kind() == OperationKind.RESTART
+                && running.phase() == Phase.STOP
+                && running.previousInvocationId() != null
+                && invocationId.isPresent();
+        if (stopping && invocationId.equals(Optional.ofNullable(running.previousInvocationId()))) {
+            return OperationOutcome.NO_EFFECT;
+        }
+        if (!verified) {
+            return OperationOutcome.FAILED_VERIFICATION;
+        }
+        // These operations leave their last step to systemd or to the next boot.
+        if (running.kind() == OperationKind.GUARD || (running.isReboot() && rebooted)) {
+            return OperationOutcome.COMPLETED;
+        }
+        return stopping || running.hasStoppedForRestart() ? OperationOutcome.RESTARTED : OperationOutcome.UNKNOWN;
+    }
+
+    /**
      * Returns whether the checkpoint or the record shows a guarded stop. Either is sufficient, because the checkpoint
      * can be lost and the record can be removed by force.
      */

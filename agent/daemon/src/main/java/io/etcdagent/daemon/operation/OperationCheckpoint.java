@@ -37,7 +37,8 @@ import org.jspecify.annotations.Nullable;
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
  * @param holdDownReason why etcd is being kept stopped until an operator starts it
- * @param mismatch whether crash recovery found a different member list or older data compared with the baseline
+ * @param mismatch how version 0.2.0, which has no outcome, stores {@link OperationOutcome#FAILED_VERIFICATION}
+ * @param outcome null while the operation is running, and if 0.2.0 has ended it; use {@link #findOutcome}
  */
 @Json
 public record OperationCheckpoint(
@@ -62,7 +63,8 @@ public record OperationCheckpoint(
         @Nullable OperationCheckpoint previous,
         @Nullable Baseline baseline,
         @Nullable String holdDownReason,
-        boolean mismatch) {
+        boolean mismatch,
+        @Nullable OperationOutcome outcome) {
 
     private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
@@ -122,15 +124,20 @@ public record OperationCheckpoint(
                 /* previous= */ null,
                 /* baseline= */ null,
                 /* holdDownReason= */ null,
-                /* mismatch= */ false);
+                /* mismatch= */ false,
+                /* outcome= */ null);
     }
 
     OperationCheckpoint withPhase(Phase newPhase) {
         return withPrevious(null).copy(builder -> builder.phase = newPhase);
     }
 
-    OperationCheckpoint withState(OperationState newState) {
-        return withPrevious(null).copy(builder -> builder.state = newState);
+    /** Ends the operation. The state and the outcome change together, so that a crash cannot separate them. */
+    OperationCheckpoint end(OperationState finalState, OperationOutcome finalOutcome) {
+        return withPrevious(null).copy(builder -> {
+            builder.state = finalState;
+            builder.outcome = finalOutcome;
+        });
     }
 
     OperationCheckpoint withPreviousInvocationId(@Nullable String invocationId) {
@@ -161,13 +168,9 @@ public record OperationCheckpoint(
         return copy(builder -> builder.holdDownReason = newReason);
     }
 
-    OperationCheckpoint withMismatch() {
-        return copy(builder -> builder.mismatch = true);
-    }
-
     /** Returns the checkpoint to write if this operation ends without any effect. */
     public OperationCheckpoint afterUndo(OperationState finalState) {
-        return previous == null ? withState(finalState) : previous;
+        return previous == null ? end(finalState, OperationOutcome.NO_EFFECT) : previous;
     }
 
     /** Returns the checkpoint if etcd has outlived its unit, whose next invocation then does not count as a restart. */
@@ -179,12 +182,38 @@ public record OperationCheckpoint(
         return Objects.requireNonNullElse(baseline, Baseline.NONE);
     }
 
-    /**
-     * Returns whether the member was kept stopped, or restarted with a different member list or older data. Both cases
-     * pause a rollout.
-     */
-    public boolean hasFailedVerification() {
-        return mismatch || holdDownReason != null;
+    /** Returns what the operation has done, or empty while it is running. */
+    Optional<OperationOutcome> findOutcome() {
+        if (isRunning()) {
+            return Optional.empty();
+        }
+        return Optional.of(outcome == null ? outcomeOfPreviousRelease() : outcome);
+    }
+
+    /** Version 0.2.0 shows the outcome only in the state and the phase. */
+    private OperationOutcome outcomeOfPreviousRelease() {
+        if (mismatch) {
+            return OperationOutcome.FAILED_VERIFICATION;
+        }
+        if (state == OperationState.SUCCEEDED) {
+            return OperationOutcome.COMPLETED;
+        }
+        if (state != OperationState.FAILED || !PhaseRules.mayHaveAffectedEtcd(kind, phase)) {
+            return OperationOutcome.NO_EFFECT;
+        }
+        return hasStoppedForRestart() && holdDownReason == null ? OperationOutcome.RESTARTED : OperationOutcome.UNKNOWN;
+    }
+
+    /** Returns the outcome if this is the finished restart of the given invocation of etcd. */
+    public Optional<OperationOutcome> findOutcomeOfRestart(String invocationId) {
+        return kind == OperationKind.RESTART && invocationId.equals(previousInvocationId)
+                ? findOutcome()
+                : Optional.empty();
+    }
+
+    /** Returns whether this is a restart that is past an {@linkplain #afterIneffectiveStop effective} stop. */
+    boolean hasStoppedForRestart() {
+        return kind == OperationKind.RESTART && previousInvocationId != null && PhaseRules.isAfterStop(phase);
     }
 
     boolean isReboot() {
@@ -266,7 +295,7 @@ public record OperationCheckpoint(
         private @Nullable OperationCheckpoint previous;
         private @Nullable Baseline baseline;
         private @Nullable String holdDownReason;
-        private boolean mismatch;
+        private @Nullable OperationOutcome outcome;
 
         Builder(OperationCheckpoint source) {
             this.source = source;
@@ -279,7 +308,7 @@ public record OperationCheckpoint(
             this.previous = source.previous;
             this.baseline = source.baseline;
             this.holdDownReason = source.holdDownReason;
-            this.mismatch = source.mismatch;
+            this.outcome = source.outcome;
         }
 
         OperationCheckpoint build() {
@@ -305,7 +334,8 @@ public record OperationCheckpoint(
                     previous,
                     baseline,
                     holdDownReason,
-                    mismatch);
+                    source.mismatch || outcome == OperationOutcome.FAILED_VERIFICATION,
+                    outcome);
         }
     }
 }

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.Time;
@@ -181,7 +180,7 @@ public final class OperationHistory implements AutoCloseable {
     }
 
     /**
-     * Derives the result of an operation that an agent restart interrupted, after a pass of crash recovery.
+     * Describes the result of an operation that an agent restart interrupted, after a pass of crash recovery.
      *
      * @param operation the last saved state of the operation
      * @return a result in the state {@link OperationState#RUNNING} if crash recovery has not finished yet
@@ -195,18 +194,13 @@ public final class OperationHistory implements AutoCloseable {
                     Notice.of(name + " was interrupted by an agent restart, and its result is unknown.")
                             .withNext("To read its log", "journalctl -u etcd-agent | grep " + operation.id()));
         }
-        String label = operation.memberName() + " (" + operation.memberId() + ")";
-        if (checkpoint.hasFailedVerification()) {
-            return OperationResult.of(
-                    OperationState.FAILED,
-                    checkpoint.isRunning()
-                            ? pending.notice()
-                            : Notice.of(label + " restarted with different peers or older data.")
-                                    .withNext(NextStep.diagnose()));
-        }
         String interruption =
                 "The agent was restarted in phase " + checkpoint.phase().wireName();
-        if (checkpoint.isRunning()) {
+        OperationOutcome outcome = checkpoint.findOutcome().orElse(null);
+        if (outcome == null) {
+            if (checkpoint.holdDownReason() != null) {
+                return OperationResult.of(OperationState.FAILED, pending.notice());
+            }
             return checkpoint.kind().needsExplicitStart() && pending instanceof PendingWork.Maintenance
                     ? OperationResult.of(OperationState.SUCCEEDED, pending.notice())
                     : OperationResult.of(
@@ -214,17 +208,24 @@ public final class OperationHistory implements AutoCloseable {
                             Notice.of(interruption + " and is finishing the operation.")
                                     .withNext(NextCommands.STATUS));
         }
-        if (checkpoint.state() != OperationState.FAILED) {
-            return OperationResult.of(
-                    checkpoint.state(),
-                    checkpoint.isReboot() && checkpoint.state() == OperationState.SUCCEEDED
-                            ? "The host was rebooted, and " + label + " is healthy again."
-                            : name + " " + checkpoint.state().wireName() + " before the agent was restarted.");
-        }
-        Notice notice = PhaseRules.mayHaveAffectedEtcd(checkpoint.kind(), checkpoint.phase())
-                ? Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.")
-                : Notice.of(OperationResult.abortSummary(operation.kind(), OperationState.FAILED))
+        String label = operation.memberName() + " (" + operation.memberId() + ")";
+        Notice notice = switch (outcome) {
+            case NO_EFFECT ->
+                Notice.of(OperationResult.abortSummary(operation.kind(), checkpoint.state()))
                         .withDetail(interruption + ".");
-        return OperationResult.of(OperationState.FAILED, notice);
+            case RESTARTED ->
+                Notice.of(name + " was interrupted, but " + label + " was restarted and is healthy.")
+                        .withDetail(interruption + " and has completed the cleanup.");
+            case COMPLETED ->
+                Notice.of(
+                        checkpoint.isReboot()
+                                ? "The host was rebooted, and " + label + " is healthy again."
+                                : name + " succeeded before the agent was restarted.");
+            case FAILED_VERIFICATION ->
+                Notice.of(label + " is running but failed its verification.").withNext(NextStep.diagnose());
+            case UNKNOWN ->
+                Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.");
+        };
+        return OperationResult.of(checkpoint.state(), notice);
     }
 }

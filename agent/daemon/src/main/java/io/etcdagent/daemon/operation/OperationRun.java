@@ -526,7 +526,7 @@ public final class OperationRun {
      * is resumed later.
      */
     public OperationResult fail(Notice notice) {
-        checkpoint = checkpoint.withState(OperationState.FAILED);
+        checkpoint = checkpoint.end(OperationState.FAILED, OperationOutcome.UNKNOWN);
         store.tryWrite(checkpoint);
         return OperationResult.of(OperationState.FAILED, notice);
     }
@@ -547,8 +547,18 @@ public final class OperationRun {
         } catch (UnitException | CoordinationException e) {
             return result.withPendingCleanup("Cleanup failed, and the agent will retry: " + e.getMessage());
         }
-        checkpoint = checkpoint.withState(result.state());
+        checkpoint = checkpoint.end(result.state(), outcomeOf(result));
         store.tryWrite(checkpoint);
         return result;
+    }
+
+    private OperationOutcome outcomeOf(OperationResult result) {
+        if (result.state() == OperationState.SUCCEEDED) {
+            return OperationOutcome.COMPLETED;
+        }
+        if (!result.gates().isEmpty()) {
+            return OperationOutcome.FAILED_VERIFICATION;
+        }
+        return checkpoint.hasStoppedForRestart() ? OperationOutcome.RESTARTED : OperationOutcome.UNKNOWN;
     }
 }

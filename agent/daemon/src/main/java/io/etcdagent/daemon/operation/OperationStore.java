@@ -52,8 +52,7 @@ public interface OperationStore {
                     checkpoint.operationId(),
                     checkpoint.kind(),
                     checkpoint.state(),
-                    checkpoint.phase(),
-                    Optional.ofNullable(checkpoint.previousInvocationId())));
+                    checkpoint.phase()));
         } catch (OperationStoreException e) {
             LoggerFactory.getLogger(OperationStore.class).debug("{}", e.getMessage());
             return Optional.empty();

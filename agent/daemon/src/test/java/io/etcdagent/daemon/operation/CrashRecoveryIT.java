@@ -240,7 +240,7 @@ class CrashRecoveryIT {
         assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
 
         assertEquals(OperationState.FAILED, store.checkpoint.orElseThrow().state());
-        assertTrue(store.checkpoint.orElseThrow().hasFailedVerification());
+        assertEquals(OperationOutcome.FAILED_VERIFICATION, store.checkpoint.orElseThrow().outcome());
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -50,9 +51,10 @@ class CrashRecoveryPolicyTest {
             @Nullable Phase recordPhase,
             @Nullable ActiveState unit,
             Action expected) {
-        OperationCheckpoint latest = phase == null || state == null
-                ? null
-                : checkpoint(kind, phase, STOPPED_INVOCATION, null).withState(state);
+        OperationCheckpoint latest = phase == null ? null : checkpoint(kind, phase, STOPPED_INVOCATION, null);
+        if (latest != null && state != null && state != OperationState.RUNNING) {
+            latest = latest.end(state, OperationOutcome.UNKNOWN);
+        }
         Disruption record = recordPhase == null ? null : EngineFixture.disruption(kind, recordPhase);
 
         assertEquals(
@@ -61,5 +63,48 @@ class CrashRecoveryPolicyTest {
                         latest,
                         record,
                         Optional.ofNullable(unit).map(active -> FakeUnit.state(active, STOPPED_INVOCATION))));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        // kind, phase, hook, verified, rebooted, current invocation, outcome
+        "RESTART,RESCUE_TIMER,,true,false,2,NO_EFFECT",
+        "RESTART,RECORD,reboot,true,true,2,NO_EFFECT",
+        "RESTART,STOP,,true,false,1,NO_EFFECT",
+        "RESTART,STOP,,false,false,1,NO_EFFECT",
+        "RESTART,STOP,,true,false,2,RESTARTED",
+        "RESTART,STOP,,true,false,,UNKNOWN",
+        "RESTART,STOP,patch,true,false,2,RESTARTED",
+        "RESTART,HOOK,patch,true,true,2,RESTARTED",
+        "RESTART,HOOK,reboot,true,false,2,RESTARTED",
+        "RESTART,HOOK,reboot,true,true,2,COMPLETED",
+        "RESTART,HOOK,reboot,false,true,2,FAILED_VERIFICATION",
+        "RESTART,VERIFY,,true,false,,RESTARTED",
+        "RESTART,VERIFY,,false,false,2,FAILED_VERIFICATION",
+        "GUARD,RECORD,,true,false,1,NO_EFFECT",
+        "GUARD,HOOK,,true,false,1,COMPLETED",
+        "REBOOT_LOCK,START,,true,true,2,COMPLETED",
+        "DEFRAGMENT,DEFRAGMENT,,true,false,1,UNKNOWN"
+    })
+    void outcome_interruptedOperation_followsCheckpointAndUnit(
+            OperationKind kind,
+            Phase phase,
+            @Nullable String hook,
+            boolean verified,
+            boolean rebooted,
+            @Nullable String invocationId,
+            OperationOutcome expected) {
+        OperationCheckpoint running = checkpoint(kind, phase, STOPPED_INVOCATION, hook);
+
+        assertEquals(
+                expected, CrashRecoveryPolicy.outcome(running, verified, rebooted, Optional.ofNullable(invocationId)));
+    }
+
+    @Test
+    void outcome_etcdOutlivedItsUnit_isNoRestart() {
+        OperationCheckpoint running =
+                checkpoint(OperationKind.RESTART, Phase.STOP, STOPPED_INVOCATION, null).afterIneffectiveStop();
+
+        assertEquals(OperationOutcome.UNKNOWN, CrashRecoveryPolicy.outcome(running, true, false, Optional.of("2")));
     }
 }

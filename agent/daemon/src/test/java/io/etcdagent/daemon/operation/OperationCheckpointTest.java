@@ -78,7 +78,7 @@ class OperationCheckpointTest {
     @EnumSource(OperationKind.class)
     void finishedOperation_leavesNoPendingWork(OperationKind kind) {
         OperationCheckpoint finished =
-                checkpoint(kind, Phase.STOP, "run-1", null).withState(OperationState.FAILED);
+                checkpoint(kind, Phase.STOP, "run-1", null).end(OperationState.FAILED, OperationOutcome.UNKNOWN);
 
         assertEquals(Optional.empty(), finished.findUnfinished());
         assertFalse(finished.keepsMemberDown()

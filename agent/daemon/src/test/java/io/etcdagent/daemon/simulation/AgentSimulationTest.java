@@ -350,13 +350,13 @@ class AgentSimulationTest {
                     .flatMap(member -> hosts.stream().filter(host -> host.name().equals(member.name())))
                     .findFirst();
         }
+    }
 
-        private static RolloutView parseRollout(KeyValue key) {
-            try {
-                return VersionedJson.read(key.value(), Rollout.class, key.key()).view();
-            } catch (CoordinationException e) {
-                throw new IllegalStateException(e);
-            }
+    static RolloutView parseRollout(KeyValue key) {
+        try {
+            return VersionedJson.read(key.value(), Rollout.class, key.key()).view();
+        } catch (CoordinationException e) {
+            throw new IllegalStateException(e);
         }
     }
 
@@ -604,7 +604,7 @@ class AgentSimulationTest {
                     List.of(RolloutMemberState.SUCCEEDED),
                     cluster.etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).stream()
                             .filter(key -> !key.key().equals(SimulatedAgent.KEYS.currentRollout()))
-                            .flatMap(key -> Cluster.parseRollout(key).members().stream())
+                            .flatMap(key -> parseRollout(key).members().stream())
                             .map(RolloutView.RolloutMemberView::state)
                             .toList());
         });

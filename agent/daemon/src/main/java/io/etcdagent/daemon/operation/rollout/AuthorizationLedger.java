@@ -3,10 +3,11 @@ package io.etcdagent.daemon.operation.rollout;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
-import io.etcdagent.protocol.OperationState;
+import io.etcdagent.daemon.operation.OperationOutcome;
 import io.etcdagent.protocol.RolloutState;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.Optional;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -175,9 +176,7 @@ public final class AuthorizationLedger {
         HookRun run = entry.hookRun();
         if (run != null
                 && run.hook().equals(checkpoint.hook())
-                && run.invocationId().equals(checkpoint.previousInvocationId())
-                && checkpoint.state() == OperationState.SUCCEEDED
-                && !checkpoint.hasFailedVerification()) {
+                && checkpoint.findOutcomeOfRestart(run.invocationId()).equals(Optional.of(OperationOutcome.COMPLETED))) {
             update(entry.withHookRun(new HookRun(run.hook(), run.serial(), run.invocationId(), true)));
         }
     }

@@ -8,11 +8,10 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.LocalEtcd;
-import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationOutcome;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.Operations;
@@ -433,57 +432,59 @@ final class RolloutWorker {
         report(rollout, Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp()));
     }
 
-    /**
-     * Determines the result of a step that was interrupted by an agent restart. Only the checkpoint shows whether the
-     * operation restarted the member, because a new invocation may also come from an external restart that bypassed the
-     * gates.
-     */
+    /** Reports the result of a step that was interrupted by an agent restart. */
     private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Optional<String> previousInvocationId = Optional.ofNullable(rollout.invocationId());
-        Optional<LastOperation> restart = coordination
-                .store()
-                .lastOperation()
-                .filter(last -> rollout.view().kind().operation() == OperationKind.RESTART
-                        && last.kind() == OperationKind.RESTART
-                        && last.hasStopped(previousInvocationId));
+        OperationOutcome outcome = readOutcome(rollout);
         String hook = rollout.view().hook();
-        // Without a checkpoint, the hook may or may not have run. Do not repeat it, because a host that loses its state
-        // directory on every boot would reboot forever.
-        boolean hookMayHaveRun =
-                hook != null && (restart.isPresent() || !invocationId().equals(previousInvocationId));
-        boolean succeeded = restart.isPresent() && restart.get().state() == OperationState.SUCCEEDED;
         String label = Rollout.label(localMember);
-        if (hookMayHaveRun && !succeeded) {
+        if (hook != null && (outcome == OperationOutcome.RESTARTED || outcome == OperationOutcome.UNKNOWN)) {
+            // Do not repeat the hook, because a host that loses its state directory on every boot would reboot forever.
             Notice notice = Notice.of("The result of hook '" + hook + "' is unknown, because both " + label
                             + " and its agent were restarted.")
                     .withNext(RolloutNextSteps.LIST_OPERATIONS)
                     .withNext(RolloutNextSteps.HOOK_OUTPUT);
             report(rollout, localMember, RolloutMemberState.FAILED, notice);
-        } else if (restart.isPresent() && hasFailedVerification()) {
-            Notice notice =
-                    Notice.of(label + " was restarted but failed verification.").withNext(NextStep.diagnose());
-            report(rollout, localMember, RolloutMemberState.FAILED, notice);
-        } else if (restart.isPresent()) {
-            report(
-                    rollout,
-                    localMember,
-                    RolloutMemberState.SUCCEEDED,
-                    Notice.of(label + " was restarted and is healthy."));
-        } else {
+            return;
+        }
+        switch (outcome) {
+            case RESTARTED, COMPLETED ->
+                report(
+                        rollout,
+                        localMember,
+                        RolloutMemberState.SUCCEEDED,
+                        Notice.of(label + " was restarted and is healthy."));
+            case FAILED_VERIFICATION ->
+                report(
+                        rollout,
+                        localMember,
+                        RolloutMemberState.FAILED,
+                        Notice.of(label + " was restarted but failed verification.").withNext(NextStep.diagnose()));
             // The step is repeated, including its gates.
-            report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));
+            case NO_EFFECT, UNKNOWN ->
+                report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));
         }
     }
 
-    private boolean hasFailedVerification() {
+    /**
+     * Returns the recorded outcome of the step's restart. There is none if the step had not reached its stop, or if its
+     * checkpoint was lost or replaced. A new invocation is then no proof, because it may have bypassed the gates.
+     */
+    private OperationOutcome readOutcome(Rollout rollout) {
+        String stopped = rollout.invocationId();
+        if (stopped == null || rollout.view().kind().operation() != OperationKind.RESTART) {
+            return OperationOutcome.UNKNOWN;
+        }
         try {
             return coordination
                     .store()
                     .read()
-                    .map(OperationCheckpoint::hasFailedVerification)
-                    .orElse(false);
+                    .flatMap(checkpoint -> checkpoint.findOutcomeOfRestart(stopped))
+                    .orElseGet(() -> invocationId().equals(Optional.of(stopped))
+                            ? OperationOutcome.NO_EFFECT
+                            : OperationOutcome.UNKNOWN);
         } catch (OperationStoreException e) {
-            return true;
+            log.warn("{}", e.getMessage());
+            return OperationOutcome.UNKNOWN;
         }
     }
 
