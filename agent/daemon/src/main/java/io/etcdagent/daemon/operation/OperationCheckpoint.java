@@ -268,7 +268,7 @@ public record OperationCheckpoint(
 
     /** Returns whether this is a running membership change that can still be undone. */
     boolean isUncommittedMembershipChange() {
-        return isRunning() && kind.changesMembership() && !isCommittedMembershipChange() && !hasReachedStart();
+        return isRunning() && kind.changesMembership() && !isCommittedMembershipChange();
     }
 
     /** Returns the suffix for the data that this operation moves aside: the old member's ID and the start time. */

@@ -691,11 +691,9 @@ public final class Operations implements AutoCloseable {
 
     /** Creates an interrupted membership change again, without starting it. */
     private ResumableOperation restore(OperationCheckpoint checkpoint) {
-        // The operation has passed its gates before, so the operator has accepted any unavoidable outage.
         OperationRequest request = OperationRequest.of(checkpoint.kind())
                 .withOverrides(checkpoint.overrides())
-                .withAcceptLoss(checkpoint.acceptLoss())
-                .withAllowOutage(true);
+                .withAcceptLoss(checkpoint.acceptLoss());
         return (ResumableOperation) createOperation(
                 checkpoint,
                 request,

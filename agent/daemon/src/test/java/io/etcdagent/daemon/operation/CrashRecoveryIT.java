@@ -240,7 +240,9 @@ class CrashRecoveryIT {
         assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
 
         assertEquals(OperationState.FAILED, store.checkpoint.orElseThrow().state());
-        assertEquals(OperationOutcome.FAILED_VERIFICATION, store.checkpoint.orElseThrow().outcome());
+        assertEquals(
+                OperationOutcome.FAILED_VERIFICATION,
+                store.checkpoint.orElseThrow().outcome());
     }
 
     @Test

@@ -102,8 +102,8 @@ class CrashRecoveryPolicyTest {
 
     @Test
     void outcome_etcdOutlivedItsUnit_isNoRestart() {
-        OperationCheckpoint running =
-                checkpoint(OperationKind.RESTART, Phase.STOP, STOPPED_INVOCATION, null).afterIneffectiveStop();
+        OperationCheckpoint running = checkpoint(OperationKind.RESTART, Phase.STOP, STOPPED_INVOCATION, null)
+                .afterIneffectiveStop();
 
         assertEquals(OperationOutcome.UNKNOWN, CrashRecoveryPolicy.outcome(running, true, false, Optional.of("2")));
     }

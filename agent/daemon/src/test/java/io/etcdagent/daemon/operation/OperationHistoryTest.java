@@ -100,14 +100,26 @@ final class OperationHistoryTest {
         OperationCheckpoint interrupted = checkpoint(OperationKind.RESTART, Phase.START, null, null);
         OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, null, null);
 
-        assertOutcome(OperationState.SUCCEEDED, "", interrupted.end(OperationState.SUCCEEDED, OperationOutcome.COMPLETED), noPendingWork);
+        assertOutcome(
+                OperationState.SUCCEEDED,
+                "",
+                interrupted.end(OperationState.SUCCEEDED, OperationOutcome.COMPLETED),
+                noPendingWork);
         assertOutcome(
                 OperationState.FAILED,
                 "has completed the cleanup",
                 interrupted.end(OperationState.FAILED, OperationOutcome.UNKNOWN),
                 noPendingWork);
-        assertOutcome(OperationState.FAILED, "was restarted and is healthy", interrupted.end(OperationState.FAILED, OperationOutcome.RESTARTED), noPendingWork);
-        assertOutcome(OperationState.FAILED, "failed its verification", interrupted.end(OperationState.FAILED, OperationOutcome.FAILED_VERIFICATION), noPendingWork);
+        assertOutcome(
+                OperationState.FAILED,
+                "was restarted and is healthy",
+                interrupted.end(OperationState.FAILED, OperationOutcome.RESTARTED),
+                noPendingWork);
+        assertOutcome(
+                OperationState.FAILED,
+                "failed its verification",
+                interrupted.end(OperationState.FAILED, OperationOutcome.FAILED_VERIFICATION),
+                noPendingWork);
         assertOutcome(
                 OperationState.FAILED,
                 "Nothing was stopped.",
@@ -116,7 +128,8 @@ final class OperationHistoryTest {
         assertOutcome(
                 OperationState.SUCCEEDED,
                 "The host was rebooted, and m1 (8000000000000001) is healthy again",
-                checkpoint(OperationKind.RESTART, Phase.CLEANUP, null, "reboot").end(OperationState.SUCCEEDED, OperationOutcome.COMPLETED),
+                checkpoint(OperationKind.RESTART, Phase.CLEANUP, null, "reboot")
+                        .end(OperationState.SUCCEEDED, OperationOutcome.COMPLETED),
                 noPendingWork);
         assertOutcome(
                 OperationState.RUNNING,

@@ -44,7 +44,8 @@ class InterruptedRolloutSimulationTest {
                             .filter(checkpoint -> checkpoint.phase() == Phase.VERIFY)
                             .isPresent());
             scheduler.sleep(Duration.ofSeconds(10), "let the members reconnect");
-            String otherId = fixture.hosts.get(4).data().orElseThrow().memberId().hex();
+            String otherId =
+                    fixture.hosts.get(4).data().orElseThrow().memberId().hex();
             new Shell(scheduler, fixture.etcd, (origin, command) -> outcome -> {})
                     .run(fixture.hosts.get(1), "etcdctl member remove " + otherId);
             fixture.await("the agent is killed", killed::get);

@@ -9,8 +9,7 @@ import io.etcdagent.protocol.Phase;
  *
  * @param phase the last phase that was checkpointed
  */
-public record LastOperation(
-        String operationId, OperationKind kind, OperationState state, Phase phase) {
+public record LastOperation(String operationId, OperationKind kind, OperationState state, Phase phase) {
 
     /** Returns whether this is a maintenance stop that has stopped etcd and is keeping it down. */
     public boolean isKeepingMemberDown() {

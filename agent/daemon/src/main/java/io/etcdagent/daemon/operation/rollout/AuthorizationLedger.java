@@ -176,7 +176,9 @@ public final class AuthorizationLedger {
         HookRun run = entry.hookRun();
         if (run != null
                 && run.hook().equals(checkpoint.hook())
-                && checkpoint.findOutcomeOfRestart(run.invocationId()).equals(Optional.of(OperationOutcome.COMPLETED))) {
+                && checkpoint
+                        .findOutcomeOfRestart(run.invocationId())
+                        .equals(Optional.of(OperationOutcome.COMPLETED))) {
             update(entry.withHookRun(new HookRun(run.hook(), run.serial(), run.invocationId(), true)));
         }
     }

@@ -458,7 +458,8 @@ final class RolloutWorker {
                         rollout,
                         localMember,
                         RolloutMemberState.FAILED,
-                        Notice.of(label + " was restarted but failed verification.").withNext(NextStep.diagnose()));
+                        Notice.of(label + " was restarted but failed verification.")
+                                .withNext(NextStep.diagnose()));
             // The step is repeated, including its gates.
             case NO_EFFECT, UNKNOWN ->
                 report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));

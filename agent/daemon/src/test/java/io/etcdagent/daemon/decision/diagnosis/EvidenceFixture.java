@@ -195,15 +195,14 @@ public final class EvidenceFixture {
     }
 
     EvidenceFixture stoppedForMaintenance() {
-        lastOperation = Optional.of(
-                new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK));
+        lastOperation = Optional.of(new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK));
         return this;
     }
 
     EvidenceFixture restarting() {
         intent = Intent.KEEP_RUNNING;
-        lastOperation = Optional.of(new LastOperation(
-                "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY));
+        lastOperation =
+                Optional.of(new LastOperation("op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY));
         return this;
     }
 
