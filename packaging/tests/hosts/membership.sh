@@ -64,6 +64,40 @@ scenario_replace_live_host() {
         assert output_contains "rm -r $(data_directory)/.touch" && host_destroy "$leader"
 }
 
+# The clone has the disk of a healthy member, but its own name and address.
+scenario_clone_cannot_remove_original() {
+    local original
+    original=$(first_follower)
+    assert create_clone "$original" /var/lib/etcd /var/lib/etcd-agent && assert clone_is_refused "$original" leave --yes &&
+        assert clone_is_refused "$original" recover --yes --accept-loss "$original" && assert is_diagnosed_as_clone "$original" &&
+        assert health_mentions "$spare" "copy of $original" || return 1
+    assert prints_step 'ctl join' "$spare" diagnose && run_printed_step "$spare" 'ctl join' && assert [ -n "$(member_id "$spare")" ] &&
+        assert exits_with 0 ctl "$spare" leave --yes && host_destroy "$spare" && assert is_healthy_voter "$original"
+}
+
+# The clone has no agent files, and its unchanged settings make the original its local endpoint.
+scenario_clone_with_settings_of_original() {
+    local original
+    original=$(first_follower)
+    assert create_clone "$original" /var/lib/etcd /etc/default/etcd /etc/ssl/etcd && assert clone_is_refused "$original" leave --yes &&
+        assert is_diagnosed_as_clone "$original" && assert output_contains 'its own name and addresses' || return 1
+    expected_down=("$original")
+    assert exits_with 0 ctl "$original" stop --reason test && assert clone_is_refused "$original" recover --yes --accept-loss "$original" &&
+        assert exits_with 3 ctl "$spare" join "$(client_url "$(leader_host)")" --yes --accept-loss "$original" &&
+        assert output_contains 'is not an address of this host' && assert exits_with 0 ctl "$original" start && host_destroy "$spare"
+}
+
+# The clone never sees the original run, and has the checkpoint of its stop.
+scenario_clone_of_stopped_member() {
+    local original
+    original=$(first_follower)
+    expected_down=("$original")
+    assert exits_with 0 ctl "$original" stop --reason 'taking an image' && assert create_clone "$original" /var/lib/etcd /var/lib/etcd-agent &&
+        assert clone_is_refused "$original" leave --yes && assert clone_is_refused "$original" start && assert is_diagnosed_as_clone "$original" &&
+        assert exits_with 0 etcdctl_with_long_timeout "$(leader_host)" get /etcd-agent/disruption && assert output_contains 'taking an image' &&
+        assert exits_with 0 ctl "$original" start && host_destroy "$spare"
+}
+
 scenario_change_address() {
     local name old_id old_address old_pid new_address=${all_addresses[-1]}
     name=$(first_follower)
@@ -121,6 +155,29 @@ create_spare_host() {
     [ $# = 0 ] || on_host "$spare" systemctl start etcd || return 1
     member_settings "$spare" "$spare" >"$(host_root "$spare")/etc/default/etcd"
     install_agent "$spare"
+}
+
+# create_clone ORIGINAL PATH…: boots a spare host that has these files of the original, and whose etcd is stopped.
+create_clone() {
+    local path
+    create_spare_host && on_host "$spare" systemctl stop etcd-agent && on_host "$spare" find /var/lib/etcd-agent -mindepth 1 -delete || return 1
+    for path in "${@:2}"; do cp -aT "$(host_root "$1")$path" "$(host_root "$spare")$path" || return 1; done
+    on_host "$spare" systemctl start etcd-agent && await 60 agent_responds "$spare" && api "$spare" '/v1/health?fresh=true' >/dev/null
+}
+
+# clone_is_refused ORIGINAL ARGUMENTS…: runs etcd-agentctl on the clone, which must say what it is and change nothing.
+clone_is_refused() {
+    local members
+    members=$(member_list)
+    output=$(ctl "$spare" "${@:2}" 2>&1)
+    log "$spare# etcd-agentctl ${*:2}"$'\n'"$output"
+    [ "$(member_list)" = "$members" ] || fail "the clone has changed the member list: $(member_list)" || return 1
+    output_contains "copy of $1" && [ "$(main_pid "$spare" etcd)" = 0 ]
+}
+
+is_diagnosed_as_clone() {
+    exits_with 1 ctl "$spare" diagnose && log "$output" && output_contains 'PROBLEM cloned-host' && output_contains "copy of $1" &&
+        [[ $(printed_steps) != *' start'* ]]
 }
 
 # join_cluster HOST [REPLACED OPTION…]: joins through a member that stays in the cluster.
