@@ -160,7 +160,7 @@ create_spare_host() {
 # create_clone ORIGINAL PATH…: boots a spare host that has these files of the original, and whose etcd is stopped.
 create_clone() {
     local path
-    create_spare_host && on_host "$spare" systemctl stop etcd-agent && on_host "$spare" find /var/lib/etcd-agent -mindepth 1 -delete || return 1
+    assert create_spare_host && on_host "$spare" systemctl stop etcd-agent && on_host "$spare" find /var/lib/etcd-agent -mindepth 1 -delete || return 1
     for path in "${@:2}"; do cp -aT "$(host_root "$1")$path" "$(host_root "$spare")$path" || return 1; done
     on_host "$spare" systemctl start etcd-agent && await 60 agent_responds "$spare" && api "$spare" '/v1/health?fresh=true' >/dev/null
 }

@@ -1360,7 +1360,8 @@ components:
       type: string
       x-extensible-enum:
         [stopped-for-maintenance, unit-masked, unit-unusable, wiped, unit-setup-failed, killed, start-timed-out,
-         start-limit, stopped, changed-since-exit, stray-member, data-dir-not-set, data-dir-missing, rolled-back,
+         start-limit, stopped, changed-since-exit, cloned-host, stray-member,
+         data-dir-not-set, data-dir-missing, rolled-back,
          wal-inconsistent, wal-corrupt, wal-missing, database-behind-snapshot, data-unreadable, disk-full, disk-failing,
          database-locked, database-corrupt, corrupt-at-start, suspected-corrupt, port-in-use, address-not-available,
          certificate-and-key-swapped, no-certificate-for-https, wal-dir-is-mount-point, tls-files,

@@ -18,6 +18,7 @@ public enum DiagnosisId implements WireEnum {
     CHANGED_SINCE_EXIT,
 
     // Data and disk
+    CLONED_HOST,
     STRAY_MEMBER,
     DATA_DIR_NOT_SET,
     DATA_DIR_MISSING,

@@ -50,7 +50,7 @@ public enum GateId implements WireEnum {
     CAUGHT_UP("The other voters have applied almost everything that is committed.", RESTART, STOP, DEFRAGMENT, LEAVE),
     NO_OTHER_DISRUPTION,
     LOCK_AVAILABLE,
-    SAME_MEMBER,
+    SAME_MEMBER("This host has the peer address of the member to remove, unlike a clone of its host.", RECOVER, LEAVE),
     PEER_CONNECTIVITY("The member can make new connections to its peers, and they are stable.", RESTART, STOP, START),
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),

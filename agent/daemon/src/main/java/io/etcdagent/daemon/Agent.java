@@ -198,7 +198,7 @@ public final class Agent implements AutoCloseable {
         rollbacks = new RollbackDetector(
                 config.stateDirectory(),
                 host.unit(),
-                member -> identity.describeMismatch(member).isPresent(),
+                identity::configuredMember,
                 connections,
                 keys.highWaterMarks(),
                 hostName,
@@ -331,6 +331,8 @@ public final class Agent implements AutoCloseable {
         ClusterProbe probe = new ClusterProbe(
                 connections,
                 this::endpoint,
+                this::settings,
+                platform.network(),
                 new MemberCache(config.stateDirectory(), time),
                 host.probeExecutor(),
                 time,
@@ -347,11 +349,8 @@ public final class Agent implements AutoCloseable {
 
     private BootstrapPeers bootstrapPeers() {
         return config.member()
-                .map(member -> new BootstrapPeers(
-                        member.settings().name().value(),
-                        member.peerUrls(),
-                        member.initialPeerUrls(),
-                        member.guessPeerClientUrls(config.endpoint())))
+                .map(member ->
+                        new BootstrapPeers(member.initialPeerUrls(), member.guessPeerClientUrls(config.endpoint())))
                 .orElse(BootstrapPeers.NONE);
     }
 

@@ -2,17 +2,19 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.List;
@@ -130,9 +132,28 @@ public final class LocalEtcd {
         return node.get();
     }
 
-    /** Returns the identity according to etcd's settings, even if the member is dead or has been removed. */
+    /** Returns which member this host is, as of the latest health check. Does not block. */
+    public HostIdentity identity() {
+        return HostIdentity.find(latestView(), configuredMember());
+    }
+
+    /**
+     * Returns the node for an operation that gives this host a new member, or empty without settings or a member list.
+     * Until then, the node has the ID of the member that is replaced, or one that belongs to no member.
+     */
     public Optional<LocalNode> configuredNode() {
-        return LocalNode.fromConfiguration(configuredMember(), latestView(), host);
+        ClusterView cluster = latestView();
+        ConfiguredMember configured = configuredMember().orElse(null);
+        if (configured == null || cluster.members().isEmpty()) {
+            return Optional.empty();
+        }
+        HostIdentity identity = HostIdentity.find(cluster, Optional.of(configured));
+        MemberId id = identity.entryIn(cluster)
+                .filter(Member::isStarted)
+                .map(Member::id)
+                .or(identity::id)
+                .orElseGet(configured::fallbackId);
+        return Optional.of(new LocalNode(cluster.members().get().clusterId(), id, configured.name(), host));
     }
 
     /** Returns the node of a local member that may no longer be listed. */

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
@@ -14,6 +13,7 @@ import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -210,6 +210,12 @@ public final class Operations implements AutoCloseable {
             throw new RequestRefusedException(Reason.NOT_READY, "The agent is shutting down.");
         }
         OperationKind kind = request.kind();
+        String copy = localEtcd.identity().describeCopy().orElse(null);
+        if (copy != null && kind != OperationKind.JOIN && kind != OperationKind.REBUILD) {
+            throw new RequestRefusedException(
+                    kind.displayName() + " refused.",
+                    List.of(GateView.fail(GateId.SAME_MEMBER, copy, NextStep.diagnose())));
+        }
         refuseIfBusy(kind);
         LocalNode node = specs.apply(kind).node().get().orElse(null);
         if (node == null) {
@@ -240,11 +246,14 @@ public final class Operations implements AutoCloseable {
 
     /** Returns the pending work for a local node that has not been identified. */
     private PendingWork memberUnknown() {
-        return localEtcd
-                .configuredMember()
-                .flatMap(ConfiguredMember::lastKnownId)
-                .map(id -> new PendingWork.MemberUnknown(Notice.of("This host is not a member of the cluster.")))
-                .orElseGet(PendingWork.MemberUnknown::new);
+        Optional<String> reason = localEtcd
+                .identity()
+                .describeCopy()
+                .or(() -> localEtcd
+                        .configuredMember()
+                        .flatMap(ConfiguredMember::lastKnownId)
+                        .map(id -> "This host is not a member of the cluster."));
+        return reason.map(Notice::of).map(PendingWork.MemberUnknown::new).orElseGet(PendingWork.MemberUnknown::new);
     }
 
     /** Returns a new ID, which consists of the time in UTC and eight random hexadecimal digits. */

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
@@ -18,6 +17,7 @@ import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
@@ -152,7 +152,7 @@ public final class TestEngine {
         RollbackDetector rollbacks = new RollbackDetector(
                 Path.of("/nonexistent"),
                 localEtcd.unit(),
-                member -> false,
+                Optional::empty,
                 connections,
                 keys.highWaterMarks(),
                 localEtcd.host(),

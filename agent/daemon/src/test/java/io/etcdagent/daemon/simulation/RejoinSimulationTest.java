@@ -4,10 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -263,25 +261,6 @@ class RejoinSimulationTest {
             cluster.rebuild(0);
             cluster.fixture.settle();
             cluster.run(cluster.host, cluster.join, OperationState.SUCCEEDED);
-        });
-    }
-
-    @Test
-    void replacement_clonedHost_leavesOriginalMember() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler);
-            NodeSettings original = cluster.host.unit().settings();
-            SimulatedHost clone = SimulatedHost.createSpare(
-                    scheduler, cluster.fixture.etcd, NodeSettings.of("spare", List.of("spare")));
-            clone.unit().setEnabled(false);
-            clone.changeSettings(settings -> settings.withName(original.name()).withPeerUrl(original.peerUrl()));
-            clone.restoreDiskImage(cluster.host.saveDiskImage());
-            cluster.fixture.awaitIdle(clone);
-            cluster.fixture.settle();
-            List<GateView> gates = cluster.run(clone, withConsent(RECOVER).withDryRun(true), OperationState.REFUSED)
-                    .gates();
-            assertTrue(Gate.failed(gates).stream().anyMatch(gate -> gate.is(GateId.MEMBER_DEAD)), gates::toString);
-            cluster.run(clone, withConsent(cluster.join), OperationState.REFUSED);
         });
     }
 }

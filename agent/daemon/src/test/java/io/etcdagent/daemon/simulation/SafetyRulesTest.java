@@ -76,6 +76,8 @@ class SafetyRulesTest {
         EMPTY_DIRECTORY,
         LARGE_DATABASE,
         LEARNER,
+        CLONE,
+        UNRECOGNIZED_CLONE,
         GUARD_KILLS,
         WRONG_VERSION,
         WRONG_PEER_URL,
@@ -118,6 +120,8 @@ class SafetyRulesTest {
                 case EMPTY_DIRECTORY -> UnusualMemberSimulationTest::emptyDirectoryScenario;
                 case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
                 case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
+                case CLONE -> CloneSimulationTest::ownAddressScenario;
+                case UNRECOGNIZED_CLONE -> CloneSimulationTest::unrecognizedScenario;
                 case GUARD_KILLS -> GuardSimulationTest::randomKillsScenario;
                 case WRONG_VERSION -> HarmfulChangeSimulationTest::wrongVersionScenario;
                 case WRONG_PEER_URL -> HarmfulChangeSimulationTest::wrongPeerUrlScenario;
@@ -598,6 +602,15 @@ class SafetyRulesTest {
                             "decision/nextstart/DataCheck",
                             "List.of(noData(nextStart, configuredWal, runningWal))",
                             "List.of()")),
+            new Rule(
+                    "a clone is not taken for its original",
+                    Simulation.CLONE,
+                    new Mutation("observation/cluster/MemberCache", "copy = isCopy;", "")),
+            new Rule(
+                    "a clone does not remove its original",
+                    Simulation.UNRECOGNIZED_CLONE,
+                    new Mutation("decision/gates/RemovalGates", "cluster.hasForeignAddress(member)", "false"),
+                    new Mutation("decision/gates/JoinGates", "context.cluster().hasForeignAddress(member)", "false")),
             new Rule(
                     "a defragmentation needs room for a copy",
                     Simulation.LARGE_DATABASE,

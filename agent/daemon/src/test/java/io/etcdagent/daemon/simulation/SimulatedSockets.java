@@ -35,11 +35,17 @@ final class SimulatedSockets extends Network {
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
     private final String host;
+    private boolean behindNat;
 
     SimulatedSockets(Scheduler scheduler, SimulatedEtcd etcd, String host) {
         this.scheduler = scheduler;
         this.etcd = etcd;
         this.host = host;
+    }
+
+    /** Keeps the agent from binding the address at which the other hosts reach this one, as NAT does. */
+    void hideAddress() {
+        behindNat = true;
     }
 
     @Override
@@ -81,6 +87,9 @@ final class SimulatedSockets extends Network {
 
     @Override
     public void checkBind(URI listenUrl, boolean checkPort) throws IOException {
+        if (behindNat || !listenUrl.getHost().equals(host)) {
+            throw new IOException("Cannot listen on " + listenUrl + ": Cannot assign requested address");
+        }
         if (checkPort && etcd.network().findPeerListener(listenUrl).isPresent()) {
             throw new IOException("Cannot listen on " + listenUrl + ": Address already in use");
         }

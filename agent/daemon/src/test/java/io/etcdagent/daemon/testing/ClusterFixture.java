@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
@@ -20,6 +19,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
@@ -36,6 +36,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
@@ -118,6 +119,7 @@ public final class ClusterFixture {
     private List<ClusterView.OtherCluster> otherClusters = List.of();
     private Optional<String> lostWrites = Optional.empty();
     private Optional<MemberId> local = Optional.of(id(1));
+    private Set<MemberId> foreignAddresses = Set.of();
     private boolean hasMemberList = true;
     private Duration listAge = Duration.ZERO;
     private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
@@ -436,6 +438,12 @@ public final class ClusterFixture {
         return settle;
     }
 
+    /** Takes the member's peer address away from the local host. */
+    public ClusterFixture foreignAddress(int member) {
+        foreignAddresses = Set.of(Observations.id(member));
+        return this;
+    }
+
     public HealthObservation observation() {
         Optional<UnitException> unitFailure =
                 unit.isPresent() ? Optional.empty() : Optional.of(new UnitException("systemctl timed out after 5 s"));
@@ -457,6 +465,7 @@ public final class ClusterFixture {
                 .members(Optional.of(new MemberList(CLUSTER_ID, list)).filter(ignored -> hasMemberList))
                 .listAge(listAge)
                 .localId(local)
+                .foreignAddresses(foreignAddresses)
                 .observations(members.values().stream()
                         .filter(state -> hasMemberList && state.probed)
                         .map(MemberState::toObservation)

@@ -4,10 +4,12 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import java.util.Optional;
 import java.util.function.Supplier;
 
-/** Determines which member this host runs, from etcd's settings and the latest health check. Never blocks. */
+/** Provides the {@link HostIdentity} for etcd's settings and the latest health check. Never blocks. */
 public final class LocalIdentity {
 
     private final Supplier<Optional<LocalMember>> settings;
@@ -20,26 +22,31 @@ public final class LocalIdentity {
         this.host = host;
     }
 
-    /** Returns the identity of this node, or empty if the local member has never responded. */
+    /** Returns the identity of this node, or empty if no member has responded here, or this host's is not listed. */
     public Optional<LocalNode> node() {
-        return LocalNode.fromRespondingMember(configuredMember(), latestView.get(), host);
+        ClusterView view = latestView.get();
+        return view.localId().isEmpty() ? Optional.empty() : toNode(HostIdentity.find(view, configuredMember()), view);
     }
 
     /** Like {@link #node}, but also empty while the local endpoint leads to another member than the configured one. */
     public Optional<LocalNode> confirmedNode() {
-        return configuredMember()
-                        .flatMap(member -> member.findMismatchedEntry(latestView.get()))
-                        .isPresent()
-                ? Optional.empty()
-                : node();
+        ClusterView view = latestView.get();
+        HostIdentity identity = HostIdentity.find(view, configuredMember());
+        return identity.basis() == HostIdentity.Basis.RESPONSE ? toNode(identity, view) : Optional.empty();
+    }
+
+    private Optional<LocalNode> toNode(HostIdentity identity, ClusterView view) {
+        return identity.id()
+                .flatMap(view::find)
+                .map(member ->
+                        new LocalNode(view.members().orElseThrow().clusterId(), member.id(), member.name(), host));
     }
 
     /** Returns the member in etcd's settings with its last known ID, or empty if the settings are unavailable. */
     public Optional<ConfiguredMember> configuredMember() {
         ClusterView view = latestView.get();
         return settings.get()
-                .map(member -> new ConfiguredMember(member.settings().name().value(), member.peerUrls(), view.localId())
-                        .withFallbackId(view.members()));
+                .map(member -> ConfiguredMember.of(member, view.localId()).withFallbackId(view.members()));
     }
 
     /** Returns a message if the member at the local endpoint is not the one in etcd's configuration. */

@@ -7,7 +7,6 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.diagnosis.Diagnosis.Match;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
@@ -17,9 +16,9 @@ import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.NextStep;
 import java.util.Comparator;
@@ -89,8 +88,7 @@ final class Assessor {
     private Optional<ConfiguredMember.Membership> lookUp() {
         Optional<MemberList> list = context.target().members();
         return evidence.localConfig()
-                .map(config ->
-                        new ConfiguredMember(config.settings().name().value(), config.peerUrls(), evidence.localId()))
+                .map(config -> ConfiguredMember.of(config, evidence.localId()))
                 .flatMap(configured -> list.map(configured.withFallbackId(list)::findIn));
     }
 
@@ -98,30 +96,16 @@ final class Assessor {
         return lookUp().orElse(null) instanceof ConfiguredMember.Membership.Ambiguous;
     }
 
-    /** The ID with which the member has responded takes precedence over the settings. */
     private Optional<Member> member() {
-        return evidence.localId()
-                .flatMap(context.target()::find)
-                .or(() -> lookUp().flatMap(ConfiguredMember.Membership::entry))
-                .or(this::findByClientUrl);
-    }
-
-    /** Finds the entry of a reinstalled host whose peer URL has changed. */
-    private Optional<Member> findByClientUrl() {
-        return evidence.localConfig()
-                .map(LocalMember::settings)
-                .flatMap(settings -> context.target().members().stream()
-                        .flatMap(list -> list.findByNameOrId(settings.name().value()).stream())
-                        .filter(member -> !context.target().isServing(member)
-                                && member.clientUrls()
-                                        .equals(settings.urls("advertise-client-urls")
-                                                .value()))
-                        .findFirst());
+        return evidence.identity().entryIn(context.target());
     }
 
     private Membership membership(Data data) {
         if (evidence.cluster().replacementCluster().isPresent()) {
             return Membership.LISTED;
+        }
+        if (evidence.clonedHost().isMet()) {
+            return Membership.NONE;
         }
         if (isAmbiguous()) {
             return Membership.AMBIGUOUS;
@@ -170,6 +154,9 @@ final class Assessor {
         }
         if (preflight.has(Kind.START_BLOCKED)) {
             return Data.START_BLOCKED;
+        }
+        if (evidence.clonedHost().isMet()) {
+            return Data.OTHER_MEMBER;
         }
         if (DiskEvidence.clusterIdMismatch(evidence).isMet()
                 || evidence.disk()

@@ -96,6 +96,12 @@ final class Diagnosis {
                 }
             }
         }
+        if (evidence.clonedHost().isMet()) {
+            // Whatever else the log and the files show concerns the original, or follows from the copy.
+            matches.removeIf(match -> match.failure().id() != DiagnosisId.CLONED_HOST
+                    && match.failure().id() != DiagnosisId.NO_QUORUM);
+            return matches;
+        }
         List<Match> relevantMatches = matches.stream()
                 .filter(match -> !isRedundant(match, matches, evidence))
                 .sorted(Comparator.comparing(match -> match.failure().severity()))

@@ -8,8 +8,10 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
@@ -120,15 +122,15 @@ record Evidence(
         return cluster().members().map(MemberList::members).orElse(List.of());
     }
 
-    /**
-     * Returns the ID that the local member reported. If it has never responded, falls back to the member with the local
-     * peer URL, and then to the owner of the WAL if the WAL belongs to this cluster.
-     */
+    HostIdentity identity() {
+        return HostIdentity.find(
+                cluster(),
+                localConfig.map(config -> ConfiguredMember.of(config, Optional.empty())),
+                disk.flatMap(diskEvidence -> diskEvidence.walOwner(cluster())));
+    }
+
     Optional<MemberId> localId() {
-        return cluster()
-                .localId()
-                .or(() -> findMemberAtLocalPeerUrl().map(Member::id))
-                .or(() -> disk.flatMap(diskEvidence -> diskEvidence.walOwner(cluster())));
+        return identity().id();
     }
 
     private Optional<Member> findMemberAtLocalPeerUrl() {
@@ -149,7 +151,7 @@ record Evidence(
     }
 
     Optional<Member> localMember() {
-        return members().stream().filter(this::isLocal).findFirst();
+        return localId().flatMap(cluster()::find);
     }
 
     /** Returns the local member's name and ID, or whichever of them is available. */
@@ -164,6 +166,7 @@ record Evidence(
     String expand(String template) {
         Path data = disk.map(DiskEvidence::directory).orElse(Path.of("DATA_DIR"));
         return template.replace("{member}", localLabel())
+                .replace("{original}", identity().original().map(Member::label).orElse("another member"))
                 .replace("{unit}", node.unitName())
                 .replace("{quoted-unit}", ShellWords.quote(node.unitName()))
                 .replace("{data}", ShellWords.quote(data))
@@ -179,6 +182,13 @@ record Evidence(
         String command = step.command();
         return new NextStep(
                 expand(step.purpose()), command == null ? null : expand(command), step.target(), step.condition());
+    }
+
+    ConditionResult clonedHost() {
+        return ConditionResult.metIfPresent(identity()
+                .original()
+                .map(original -> original.label() + " is listed at " + original.peerUrls()
+                        + ", which is not an address of this host."));
     }
 
     /** The default precondition. Log lines are ignored while the member is healthy. */

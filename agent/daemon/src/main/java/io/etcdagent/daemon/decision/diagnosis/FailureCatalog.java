@@ -20,16 +20,19 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Scope;
 import io.etcdagent.protocol.ShellWords;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -145,6 +148,14 @@ final class FailureCatalog {
                             NOT_RECOMMENDED),
 
             // Data and disk
+            failure(DiagnosisId.CLONED_HOST, FATAL)
+                    .kind(DATA)
+                    .provenBy(Evidence::clonedHost)
+                    .describe("This host is not a member: it is a copy of {original}, which belongs to another host.")
+                    .explain(
+                            "Its disk or its settings were copied. Only if that member was moved here for good, update its peer URL with etcdctl member update.")
+                    .nextStep(FailureCatalog::separateFromOriginal)
+                    .build("Do not start etcd: the same member would run twice.", NOT_RECOMMENDED),
             failure(DiagnosisId.STRAY_MEMBER, FATAL)
                     .kind(DATA)
                     .provenBy(DiskEvidence::dataFromOtherCluster, Evidence::quorumWithoutMember)
@@ -658,6 +669,24 @@ final class FailureCatalog {
             entry.explain("Established connections may still work, but a restart would close them.");
         }
         return entry.build("Do not replace a member: its data is not the cause.", NOT_RECOMMENDED);
+    }
+
+    /** Returns what has to be done before a copy can join as a new member. */
+    private static List<NextStep> separateFromOriginal(Evidence evidence) {
+        List<NextStep> steps = new ArrayList<>();
+        if (evidence.observation().unit().filter(unit -> !unit.isDown()).isPresent()) {
+            steps.add(new NextStep("To stop etcd on this host", "{stop}"));
+        }
+        HostIdentity identity = evidence.identity();
+        Member original = identity.original().orElse(null);
+        if (original != null
+                && identity.settings()
+                        .filter(local ->
+                                local.sharesPeerUrl(original) || local.name().equals(original.name()))
+                        .isPresent()) {
+            steps.add(new NextStep("Give this host its own name and addresses in etcd's settings", "{settings}"));
+        }
+        return steps;
     }
 
     private static List<NextStep> deleteImplausibleClaim(Evidence evidence) {

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.decision.gates;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;

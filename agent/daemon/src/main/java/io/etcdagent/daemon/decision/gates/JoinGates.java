@@ -8,7 +8,6 @@ import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
 import io.etcdagent.daemon.decision.advice.Steps;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.DataContents;
 import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
@@ -24,6 +23,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
@@ -70,7 +70,6 @@ public final class JoinGates {
             hard(GateId.DISK_SPACE, context -> RecoverGates.diskSpace(context.data())));
 
     private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]");
-    private static final String DEFAULT_NAME = "default";
 
     private static final NextStep LEAVE_FIRST = Steps.LEAVE.withPurpose("To move it to another cluster, first run");
 
@@ -286,6 +285,11 @@ public final class JoinGates {
                             "Pass the ID of the member to --replace. If it has already been removed, omit --replace."))
                     .orElseGet(() -> pass("No member will be replaced."));
         }
+        if (context.replace().isEmpty() && context.cluster().hasForeignAddress(member)) {
+            return fail(
+                    RemovalGates.describeForeignAddress(member),
+                    "Give this host its own name and addresses. Only if no other host runs that member, pass its ID to --replace.");
+        }
         if (!isRemovedFirst(member, context.cluster())) {
             return pass(member.label() + " is running, so it will be removed after the new member has been verified.");
         }
@@ -416,8 +420,9 @@ public final class JoinGates {
                     "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
                     GateMessages.runOn(loopbackMembers, "etcd-agentctl diagnose"));
         }
-        if (local.name().equals(DEFAULT_NAME)
-                && replaced.filter(member -> member.name().equals(DEFAULT_NAME)).isEmpty()) {
+        if (local.name().equals(ConfiguredMember.DEFAULT_NAME)
+                && replaced.filter(member -> member.name().equals(ConfiguredMember.DEFAULT_NAME))
+                        .isEmpty()) {
             return fail(
                     "etcd has its default name on this host.", "Set a name that identifies this host.", showSettings);
         }

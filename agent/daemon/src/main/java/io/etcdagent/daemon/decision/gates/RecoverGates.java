@@ -8,8 +8,6 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember.Membership;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -21,6 +19,8 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember.Membership;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.protocol.FileSize;
@@ -45,6 +45,7 @@ public final class RecoverGates {
             hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
             hard(GateId.CLUSTER_REACHABLE, RecoverGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configuredMember(), context.cluster())),
+            soft(GateId.SAME_MEMBER, RecoverGates::sameMember),
             hard(GateId.MEMBER_DEAD, context -> context.evaluateOthers(others -> memberDead(others, context))),
             hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluateOthers(RecoverGates::quorumAfterStop)),
             soft(GateId.NO_ALARM, context -> StopGates.noAlarm(context.cluster(), Set.of())),
@@ -76,6 +77,12 @@ public final class RecoverGates {
 
         private ClusterView cluster() {
             return observation.cluster();
+        }
+
+        /** Returns the entry that the recovery would replace. */
+        private Optional<Member> entry() {
+            return configuredMember.flatMap(member ->
+                    cluster().members().flatMap(list -> member.findIn(list).entry()));
         }
 
         /** Returns whether etcd is running on this host without serving, while the other voters form a quorum. */
@@ -177,6 +184,12 @@ public final class RecoverGates {
         }
         return pass("This node is listed as the unstarted " + (entry.learner() ? "learner " : "voter ")
                 + entry.id().hex() + " from a previous attempt. That entry would be reused or replaced.");
+    }
+
+    private static GateResult sameMember(RecoverContext context) {
+        return context.entry()
+                .map(member -> RemovalGates.hasAddressOf(member, context.cluster()))
+                .orElseGet(() -> pass("No member would be removed."));
     }
 
     /**
@@ -298,11 +311,7 @@ public final class RecoverGates {
     }
 
     private static NextStep[] manualSteps(RecoverContext context) {
-        Optional<Member> entry = context.configuredMember()
-                .flatMap(member -> context.cluster()
-                        .members()
-                        .flatMap(list -> member.findIn(list).entry()));
-        return manualSteps(context.configuredMember(), entry, context.manualCommands());
+        return manualSteps(context.configuredMember(), context.entry(), context.manualCommands());
     }
 
     /**

@@ -7,7 +7,6 @@ import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
 import io.etcdagent.daemon.decision.advice.Steps;
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.Alarm;
@@ -15,7 +14,9 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -216,15 +217,21 @@ public final class RemovalGates {
 
     /**
      * Checks whether the local unit runs the leaving member. Otherwise a misconfigured agent would remove one member
-     * and stop another.
+     * and stop another, and a clone would remove its original.
      *
      * @param dataOwner the member ID in the local WAL, or empty if the WAL is missing or corrupt
      */
     public static GateView checkSameMember(
-            ClusterView cluster,
+            HealthObservation observation,
             MemberId leaving,
             Optional<ConfiguredMember> configured,
-            Optional<MemberId> dataOwner) {
+            Optional<MemberId> dataOwner,
+            Set<GateId> overrides) {
+        ClusterView cluster = observation.cluster();
+        HostIdentity identity = HostIdentity.find(cluster, configured, dataOwner);
+        if (identity.original().isPresent()) {
+            return GateView.fail(GateId.SAME_MEMBER, identity.describeCopy().orElseThrow(), NextStep.diagnose());
+        }
         Optional<MemberId> entryWithLocalUrl = cluster.members().stream()
                 .flatMap(list -> list.members().stream())
                 .filter(entry -> configured.isPresent()
@@ -241,15 +248,47 @@ public final class RemovalGates {
                 .flatMap(Optional::stream)
                 .filter(id -> !id.equals(leaving))
                 .findFirst();
-        if (otherMember.isEmpty()) {
-            return GateView.pass(GateId.SAME_MEMBER, "The local member is " + cluster.label(leaving) + ".");
+        if (otherMember.isPresent()) {
+            return GateView.fail(
+                    GateId.SAME_MEMBER,
+                    "The agent monitors member " + cluster.label(leaving) + ", but etcd's data or settings belong to "
+                            + cluster.label(otherMember.get()) + ".",
+                    CHECK_CONFIG,
+                    removeFromAnotherHost(cluster.find(leaving).isPresent() ? leaving : otherMember.get()));
         }
-        return GateView.fail(
-                GateId.SAME_MEMBER,
-                "The agent monitors member " + cluster.label(leaving) + ", but etcd's data or settings belong to "
-                        + cluster.label(otherMember.get()) + ".",
-                CHECK_CONFIG,
-                removeFromAnotherHost(cluster.find(leaving).isPresent() ? leaving : otherMember.get()));
+        if (cluster.status(leaving).isPresent()
+                && observation
+                        .unit()
+                        .filter(unit -> unit.isDown() || unit.isAutoRestarting())
+                        .isPresent()) {
+            return GateView.fail(
+                    GateId.SAME_MEMBER,
+                    "The unit is down, but " + cluster.label(leaving)
+                            + " responds, so it runs outside its unit or on another host.",
+                    new NextStep("To find a local process", "ss -ltnp"));
+        }
+        return cluster.find(leaving)
+                .map(member -> hasAddressOf(member, cluster))
+                .orElseGet(() -> pass("The local member is " + cluster.label(leaving) + "."))
+                .toView(GateId.SAME_MEMBER, false, overrides);
+    }
+
+    /**
+     * Passes if this host has the member's peer address, which is the one thing that a clone cannot share with its
+     * original. A host behind NAT lacks it too, so the operator can override the result.
+     */
+    static GateResult hasAddressOf(Member member, ClusterView cluster) {
+        return cluster.hasForeignAddress(member)
+                ? fail(
+                                describeForeignAddress(member),
+                                "Override this gate only if no other host runs that member, as behind NAT or after a move.")
+                        .withRetry(RetryOption.override(GateId.SAME_MEMBER))
+                : pass("The local member is " + member.label() + ".");
+    }
+
+    static String describeForeignAddress(Member member) {
+        return member.label() + " is listed at " + member.peerUrls()
+                + ", which is not an address of this host, so this host may be a copy of its host.";
     }
 
     /** Returns the alternative to {@code leave} for a host on which the agent cannot move the data aside. */

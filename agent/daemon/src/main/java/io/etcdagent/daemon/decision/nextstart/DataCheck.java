@@ -10,6 +10,8 @@ import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
@@ -280,11 +282,18 @@ final class DataCheck {
                             + cluster.members().orElseThrow().clusterId().hex() + ".",
                     "Check data-dir and the mounted disk"));
         }
-        List<URI> urls =
-                nextStart.settings().urls("initial-advertise-peer-urls").value();
+        EtcdSettings settings = nextStart.settings();
+        ConfiguredMember configured = new ConfiguredMember(
+                settings.name().value(),
+                settings.urls("initial-advertise-peer-urls").value(),
+                Optional.empty());
+        HostIdentity identity = HostIdentity.find(cluster, Optional.of(configured), local.member());
         Member owner = local.findOwner(cluster).orElse(null);
-        boolean localIdDiffers = !cluster.localId().map(local::belongsTo).orElse(true);
-        return owner != null && owner.peerUrls().stream().noneMatch(urls::contains) && localIdDiffers
+        // A new member that has not responded yet is known only by its peer URL.
+        return owner != null
+                        && (identity.original().isPresent()
+                                || (!configured.sharesPeerUrl(owner)
+                                        && !identity.id().equals(local.member())))
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + owner.label() + ".",

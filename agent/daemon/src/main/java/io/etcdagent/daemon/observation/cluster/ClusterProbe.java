@@ -9,8 +9,11 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.PortState;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView.ClusterMismatch;
@@ -44,7 +47,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Queries all members directly and in parallel, within {@link #PROBE_TIMEOUT}. The local member is queried at the local
- * endpoint, regardless of the URLs it advertises. Responses from a different cluster than the cached one are reported
+ * endpoint, regardless of the URLs it advertises, unless it turns out to run on another host. Responses from a different cluster than the cached one are reported
  * and otherwise ignored.
  *
  * <p>Not thread-safe, except for {@link #preview} and {@link #reset}.
@@ -62,6 +65,9 @@ public final class ClusterProbe {
     /** Connect timeout for probing the ports of an unresponsive member. */
     private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
 
+    /** Timeout for resolving an address and testing whether it belongs to this host. */
+    private static final Duration ADDRESS_TIMEOUT = Duration.ofSeconds(1);
+
     /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
 
@@ -71,23 +77,18 @@ public final class ClusterProbe {
      * client URLs are guessed from the local client port. A member list is accepted only if it contains one of the
      * configured peer URLs.
      *
-     * @param localName the local {@code --name}
      * @param peerUrls the configured peer URLs of all members
      * @param clientUrls the guessed client URLs of the other members
      */
-    public record BootstrapPeers(String localName, List<URI> localPeerUrls, List<URI> peerUrls, List<URI> clientUrls) {
+    public record BootstrapPeers(List<URI> peerUrls, List<URI> clientUrls) {
 
-        public static final BootstrapPeers NONE = new BootstrapPeers("", List.of(), List.of(), List.of());
+        public static final BootstrapPeers NONE = new BootstrapPeers(List.of(), List.of());
 
         /** Returns whether the list contains a remote member whose peer URL is in the configuration. */
-        private boolean matches(MemberList list) {
+        private boolean matches(MemberList list, ConfiguredMember local) {
             return list.members().stream()
-                    .filter(member -> !isLocal(member))
+                    .filter(member -> !local.sharesPeerUrl(member))
                     .anyMatch(member -> member.peerUrls().stream().anyMatch(peerUrls::contains));
-        }
-
-        private boolean isLocal(Member member) {
-            return member.name().equals(localName) && member.peerUrls().stream().anyMatch(localPeerUrls::contains);
         }
     }
 
@@ -168,6 +169,8 @@ public final class ClusterProbe {
 
     private final EtcdConnections connections;
     private final Supplier<URI> localEndpointSource;
+    private final Supplier<Optional<LocalMember>> settings;
+    private final Network network;
     private final MemberCache cache;
     private final ExecutorService executor;
     private final Time time;
@@ -186,11 +189,14 @@ public final class ClusterProbe {
      * Creates a probe.
      *
      * @param localEndpointSource returns the current client URL of the local member
+     * @param settings returns etcd's current settings without blocking, or empty if they are unavailable
      * @param executor needs one thread per member, so that a hung member does not delay the others
      */
     public ClusterProbe(
             EtcdConnections connections,
             Supplier<URI> localEndpointSource,
+            Supplier<Optional<LocalMember>> settings,
+            Network network,
             MemberCache cache,
             ExecutorService executor,
             Time time,
@@ -199,6 +205,8 @@ public final class ClusterProbe {
         this.connections = connections;
         this.localEndpointSource = localEndpointSource;
         this.localEndpoint = localEndpointSource.get();
+        this.settings = settings;
+        this.network = network;
         this.cache = cache;
         this.executor = executor;
         this.time = time;
@@ -214,17 +222,21 @@ public final class ClusterProbe {
         pendingSwitch.set(Optional.of(() -> cache.reset(members)));
     }
 
-    /** Probes all members and reads the alarms. Use this for decisions. */
-    public ClusterView observe() throws InterruptedException {
-        return probe(true);
+    /**
+     * Probes all members and reads the alarms. Use this for decisions.
+     *
+     * @param unit the current state of the unit, or empty if it could not be read
+     */
+    public ClusterView observe(Optional<UnitState> unit) throws InterruptedException {
+        return probe(unit, true);
     }
 
     /**
      * Probes all members, but skips the alarms if the statuses show that there are none. Every alarm request appends a
      * Raft entry, so polling the alarms would cause constant writes on an idle cluster.
      */
-    public ClusterView observeForDisplay() throws InterruptedException {
-        return probe(false);
+    public ClusterView observeForDisplay(Optional<UnitState> unit) throws InterruptedException {
+        return probe(unit, false);
     }
 
     /**
@@ -245,7 +257,9 @@ public final class ClusterProbe {
         Deadline deadline = time.after(PROBE_TIMEOUT);
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         List<MemberObservation> observations = new ArrayList<>();
+        Set<MemberId> foreignAddresses = Set.of();
         try {
+            foreignAddresses = findForeignAddresses(list, Optional.empty());
             queryAll(Optional.of(list.clusterId()), list.members().stream().map(ProbeTarget::of), responses, deadline);
             // A member that was forked off still responds with the expected IDs.
             responses.replaceAll(
@@ -262,6 +276,7 @@ public final class ClusterProbe {
         AlarmsResult alarms = readAlarms(observations, true, deadline);
         return ClusterView.builder()
                 .members(Optional.of(list))
+                .foreignAddresses(foreignAddresses)
                 .observations(List.copyOf(observations))
                 .alarms(alarms.active())
                 .alarmsFailure(alarms.failure())
@@ -300,7 +315,7 @@ public final class ClusterProbe {
         return list.map(MemberList::clusterId).map(dataLoss).orElse(DataLoss.NONE);
     }
 
-    private ClusterView probe(boolean withAlarms) throws InterruptedException {
+    private ClusterView probe(Optional<UnitState> unit, boolean withAlarms) throws InterruptedException {
         pendingSwitch.getAndSet(Optional.empty()).ifPresent(Runnable::run);
         localEndpoint = localEndpointSource.get();
         Deadline deadline = time.after(PROBE_TIMEOUT);
@@ -325,6 +340,10 @@ public final class ClusterProbe {
         queryReplacements(responses, deadline);
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
         Optional<MemberList> list = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
+        Set<MemberId> foreignAddresses =
+                list.isPresent() ? findForeignAddresses(list.get(), cache.claimedId()) : Set.of();
+        cache.updateCopy(cache.claimedId().filter(foreignAddresses::contains).isPresent()
+                && isCopy(list.orElseThrow(), localResponse.status().isPresent(), unit, deadline));
         // Query any members that were added since the list was cached.
         queryAll(cache.clusterId(), remoteTargets(list), responses, deadline);
 
@@ -348,6 +367,8 @@ public final class ClusterProbe {
                 .members(list)
                 .listAge(confirmed ? Duration.ZERO : cache.listAge())
                 .localId(cache.localId())
+                .originalId(cache.originalId())
+                .foreignAddresses(foreignAddresses)
                 .observations(List.copyOf(observations))
                 .alarms(alarms.active())
                 .alarmsFailure(alarms.failure())
@@ -389,6 +410,89 @@ public final class ClusterProbe {
         return follower.status()
                 .filter(status -> status.hasEntriesMissingFrom(leaderStatus))
                 .isPresent();
+    }
+
+    private Optional<ConfiguredMember> configuredMember() {
+        return settings.get().map(member -> ConfiguredMember.of(member, Optional.empty()));
+    }
+
+    /** Checks the peer addresses of the members that this host could be taken for. Name resolution may hang. */
+    private Set<MemberId> findForeignAddresses(MemberList list, Optional<MemberId> claimedId)
+            throws InterruptedException {
+        Optional<Member> claimed = claimedId.flatMap(list::find);
+        Optional<ConfiguredMember> configured = configuredMember();
+        List<Member> candidates = list.members().stream()
+                .filter(member -> claimed.orElse(member).equals(member)
+                        || configured
+                                .filter(local -> local.sharesPeerUrl(member))
+                                .isPresent())
+                .toList();
+        List<Callable<Boolean>> checks = candidates.stream()
+                .<Callable<Boolean>>map(
+                        member -> () -> member.peerUrls().stream().anyMatch(network::isLocal))
+                .toList();
+        List<Future<Boolean>> results = executor.invokeAll(checks, ADDRESS_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
+        Set<MemberId> foreign = new HashSet<>();
+        for (int i = 0; i < candidates.size(); i++) {
+            if (!isTrue(results.get(i))) {
+                foreign.add(candidates.get(i).id());
+            }
+        }
+        return Set.copyOf(foreign);
+    }
+
+    private static boolean isTrue(Future<Boolean> check) throws InterruptedException {
+        try {
+            return check.get();
+        } catch (ExecutionException | CancellationException e) {
+            log.debug("Cannot check an address", e);
+            return false;
+        }
+    }
+
+    /**
+     * Returns whether the member that this agent takes for its own, and whose peer address this host lacks, belongs to
+     * another host. The address is also missing after a move, and behind NAT.
+     *
+     * @param responded whether the member has responded at the local endpoint, which may be the original's
+     */
+    private boolean isCopy(MemberList currentList, boolean responded, Optional<UnitState> unit, Deadline deadline)
+            throws InterruptedException {
+        MemberId id = cache.claimedId().orElseThrow();
+        Optional<ConfiguredMember> configured = configuredMember();
+        if (cache.originalId().isPresent()) {
+            // The original may be down, so the result stands until the local unit runs the member at its peer URL.
+            return !responded
+                    || unit.filter(UnitState::isActive).isEmpty()
+                    || configured
+                            .filter(local -> local.hasUnlistedPeerUrl(currentList))
+                            .isPresent();
+        }
+        // A running copy publishes its own name and client URLs, which the cached list does not show yet.
+        MemberList previousList =
+                cache.list().filter(list -> list.find(id).isPresent()).orElse(currentList);
+        ProbeTarget listed = ProbeTarget.of(previousList.find(id).orElseThrow());
+        if (configured
+                .filter(local -> local.hasUnlistedPeerUrl(currentList) && local.isStrangerTo(previousList))
+                .isPresent()) {
+            return !responded || responds(listed, deadline);
+        }
+        if (unit.filter(state -> state.isDown() || state.isAutoRestarting()).isEmpty() || !responds(listed, deadline)) {
+            return false;
+        }
+        // Behind NAT, etcd may have started since the unit was read, or may have outlived it.
+        URI endpoint = localEndpoint;
+        List<Callable<Boolean>> check = List.of(() -> network.isLocal(endpoint));
+        return !responds(localTarget(), deadline)
+                || !isTrue(executor.invokeAll(check, ADDRESS_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+                        .get(0));
+    }
+
+    /** Asks the target again, whatever it has answered before in this probe. */
+    private boolean responds(ProbeTarget target, Deadline deadline) throws InterruptedException {
+        Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
+        queryAll(cache.clusterId(), Stream.of(target), responses, deadline);
+        return target.findResponse(responses).status().isPresent();
     }
 
     private ProbeTarget localTarget() {
@@ -512,6 +616,10 @@ public final class ClusterProbe {
 
     /** Fetches the member list from the bootstrap peers, and derives the local member ID from it. */
     private Optional<MemberList> queryBootstrapPeers(Deadline deadline) throws InterruptedException {
+        Optional<ConfiguredMember> configured = configuredMember();
+        if (configured.isEmpty()) {
+            return Optional.empty();
+        }
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         queryAll(
                 cache.clusterId(),
@@ -521,14 +629,17 @@ public final class ClusterProbe {
         Optional<MemberList> confirmedList = responses.values().stream()
                 .map(ProbeResponse::confirmedList)
                 .flatMap(Optional::stream)
-                .filter(bootstrapPeers::matches)
+                .filter(list -> bootstrapPeers.matches(list, configured.get()))
                 .findFirst();
         confirmedList.ifPresent(list -> {
             cache.updateList(list);
-            list.members().stream()
-                    .filter(bootstrapPeers::isLocal)
+            // Nothing has responded here, so the settings have to stand in for that.
+            configured
+                    .get()
+                    .findIn(list)
+                    .entry()
+                    .filter(Member::isStarted)
                     .map(Member::id)
-                    .findFirst()
                     .ifPresent(cache::updateLocalId);
         });
         return confirmedList;

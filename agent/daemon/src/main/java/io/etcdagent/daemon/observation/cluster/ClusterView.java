@@ -28,7 +28,10 @@ import java.util.stream.Stream;
  * @param members the latest known member list, which always belongs to the cached cluster if a cluster is cached
  * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
  *     members have reported the same leader and term since the confirmation
- * @param localId the ID of the local member, or empty if it has never responded. Never taken from a different cluster
+ * @param localId the member that last responded at the local endpoint, unless it belongs to a different cluster or has
+ *     since been found on another host. {@link HostIdentity} also considers etcd's settings and data
+ * @param originalId the member that would be {@code localId}, had it not been found on another host
+ * @param foreignAddresses see {@link #hasForeignAddress}
  * @param observations one observation per member
  * @param alarms the active alarms, or empty if {@code alarmsFailure} is present
  * @param alarmsFailure the error from reading the alarms
@@ -43,6 +46,8 @@ public record ClusterView(
         Optional<MemberList> members,
         Duration listAge,
         Optional<MemberId> localId,
+        Optional<MemberId> originalId,
+        Set<MemberId> foreignAddresses,
         List<MemberObservation> observations,
         List<Alarm> alarms,
         Optional<String> alarmsFailure,
@@ -76,6 +81,8 @@ public record ClusterView(
                 .members(members)
                 .listAge(listAge)
                 .localId(localId)
+                .originalId(originalId)
+                .foreignAddresses(foreignAddresses)
                 .observations(observations)
                 .alarms(alarms)
                 .alarmsFailure(alarmsFailure)
@@ -556,6 +563,14 @@ public record ClusterView(
         return localId.flatMap(this::find);
     }
 
+    /**
+     * Returns whether this host lacks all addresses in the member's peer URLs, or could not check them in time. Measured
+     * only for the members that this host could be taken for.
+     */
+    public boolean hasForeignAddress(Member member) {
+        return foreignAddresses.contains(member.id());
+    }
+
     /** Returns whether a quorum confirms that the member is not on the member list. */
     public boolean confirmsAbsenceOf(MemberId id) {
         return members.isPresent() && !isListUnconfirmed() && find(id).isEmpty();
@@ -669,6 +684,8 @@ public record ClusterView(
         private Optional<MemberList> members = Optional.empty();
         private Duration listAge = Duration.ZERO;
         private Optional<MemberId> localId = Optional.empty();
+        private Optional<MemberId> originalId = Optional.empty();
+        private Set<MemberId> foreignAddresses = Set.of();
         private List<MemberObservation> observations = List.of();
         private List<Alarm> alarms = List.of();
         private Optional<String> alarmsFailure = Optional.empty();
@@ -694,6 +711,16 @@ public record ClusterView(
 
         public Builder localId(Optional<MemberId> localId) {
             this.localId = localId;
+            return this;
+        }
+
+        public Builder originalId(Optional<MemberId> originalId) {
+            this.originalId = originalId;
+            return this;
+        }
+
+        public Builder foreignAddresses(Set<MemberId> foreignAddresses) {
+            this.foreignAddresses = foreignAddresses;
             return this;
         }
 
@@ -772,6 +799,8 @@ public record ClusterView(
                     members,
                     listAge,
                     localId,
+                    originalId,
+                    foreignAddresses,
                     observations,
                     alarms,
                     alarmsFailure,

@@ -373,8 +373,9 @@ public final class HealthMonitor implements AutoCloseable {
                 .equals(latestFull.unit().flatMap(UnitState::invocationId));
         boolean full = fullCheckRequested.getAndSet(false) || onDemand || newInvocation || isFullCheckDue();
         Optional<ClusterView> routineView = full ? Optional.empty() : probe.observeRoutine();
-        ClusterView view =
-                routineView.isPresent() ? routineView.get() : forDecision ? probe.observe() : probe.observeForDisplay();
+        ClusterView view = routineView.isPresent()
+                ? routineView.get()
+                : forDecision ? probe.observe(unitStatus.state()) : probe.observeForDisplay(unitStatus.state());
         if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= HighWaterMarks.MIN_PUBLISH_DELTA) {
             busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
         }

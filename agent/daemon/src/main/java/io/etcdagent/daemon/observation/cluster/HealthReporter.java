@@ -351,7 +351,7 @@ public final class HealthReporter {
         }
         ClusterView view = observation.cluster();
         boolean removed = view.localId().map(view::confirmsAbsenceOf).orElse(false);
-        if (unit.isActive() || (removed && unit.isDown())) {
+        if (unit.isActive() || ((removed || view.originalId().isPresent()) && unit.isDown())) {
             return Optional.empty();
         }
         String restarts =
@@ -367,7 +367,10 @@ public final class HealthReporter {
         }
         MemberId local = view.localId().orElse(null);
         if (local == null) {
-            return List.of("The local etcd has not responded yet, so its member ID is unknown.");
+            return List.of(view.originalId()
+                    .flatMap(view::find)
+                    .map(HostIdentity::describeCopyOf)
+                    .orElse("The local etcd has not responded yet, so its member ID is unknown."));
         }
         MemberList list = view.members().orElse(null);
         if (list == null) {

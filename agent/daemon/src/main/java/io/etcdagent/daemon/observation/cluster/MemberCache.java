@@ -40,16 +40,27 @@ public final class MemberCache {
      * The content of {@code members.json}. IDs are hexadecimal.
      *
      * @param localId null if the local member has never responded
+     * @param originalId set in place of {@code localId} once that member has been found on another host
      * @param confirmedAt the time at which a quorum last confirmed the list, in ISO 8601
      */
     @Json
     public record PersistedMembers(
-            String clusterId, @Nullable String localId, String confirmedAt, List<PersistedMember> members) {
+            String clusterId,
+            @Nullable String localId,
+            @Nullable String originalId,
+            String confirmedAt,
+            List<PersistedMember> members) {
 
         public static PersistedMembers of(MemberList list, Optional<MemberId> localId, Instant confirmedAt) {
+            return of(list, localId, Optional.empty(), confirmedAt);
+        }
+
+        private static PersistedMembers of(
+                MemberList list, Optional<MemberId> localId, Optional<MemberId> originalId, Instant confirmedAt) {
             return new PersistedMembers(
                     list.clusterId().hex(),
                     localId.map(MemberId::hex).orElse(null),
+                    originalId.map(MemberId::hex).orElse(null),
                     confirmedAt.toString(),
                     list.members().stream().map(PersistedMember::of).toList());
         }
@@ -85,13 +96,14 @@ public final class MemberCache {
         }
     }
 
-    private record Snapshot(MemberList list, Optional<MemberId> localId, Instant confirmedAt) {}
+    private record Snapshot(MemberList list, Optional<MemberId> claimedId, boolean copy, Instant confirmedAt) {}
 
     private final StateFile<PersistedMembers> file;
     private final Time time;
 
     private @Nullable MemberList list;
-    private @Nullable MemberId localId;
+    private @Nullable MemberId claimedId;
+    private boolean copy;
     private long confirmedAtNanos;
     private long writtenAtNanos;
 
@@ -101,10 +113,13 @@ public final class MemberCache {
         this.time = time;
         Optional<Snapshot> snapshot = file.read(stored -> new Snapshot(
                 stored.toMemberList(),
-                Optional.ofNullable(stored.localId()).map(MemberId::parse),
+                Optional.ofNullable(stored.originalId() == null ? stored.localId() : stored.originalId())
+                        .map(MemberId::parse),
+                stored.originalId() != null,
                 Instant.parse(stored.confirmedAt())));
         this.list = snapshot.map(Snapshot::list).orElse(null);
-        this.localId = snapshot.flatMap(Snapshot::localId).orElse(null);
+        this.claimedId = snapshot.flatMap(Snapshot::claimedId).orElse(null);
+        this.copy = snapshot.map(Snapshot::copy).orElse(false);
         this.writtenAtNanos = time.nanos();
         // The age must include the agent's downtime, so use the wall clock, which may have been set back.
         this.confirmedAtNanos = writtenAtNanos
@@ -119,7 +134,10 @@ public final class MemberCache {
         ClusterView.Builder view = ClusterView.builder();
         if (Files.isReadable(stateDirectory.resolve(FILE_NAME))) {
             MemberCache cache = new MemberCache(stateDirectory, time);
-            view.members(cache.list()).listAge(cache.listAge()).localId(cache.localId());
+            view.members(cache.list())
+                    .listAge(cache.listAge())
+                    .localId(cache.localId())
+                    .originalId(cache.originalId());
         }
         return view.observedAtNanos(time.nanos()).build();
     }
@@ -129,7 +147,24 @@ public final class MemberCache {
     }
 
     public Optional<MemberId> localId() {
-        return Optional.ofNullable(localId);
+        return copy ? Optional.empty() : claimedId();
+    }
+
+    Optional<MemberId> originalId() {
+        return copy ? claimedId() : Optional.empty();
+    }
+
+    /** Returns the member that last responded at the local endpoint, whether or not it belongs to this host. */
+    Optional<MemberId> claimedId() {
+        return Optional.ofNullable(claimedId);
+    }
+
+    /** Records whether {@link #claimedId} belongs to another host, because that no longer shows while it is down. */
+    void updateCopy(boolean isCopy) {
+        if (copy != isCopy) {
+            copy = isCopy;
+            write();
+        }
     }
 
     /** Returns the ID of the cluster that this agent belongs to, if one is cached. */
@@ -174,7 +209,8 @@ public final class MemberCache {
 
     /** Like {@link #switchTo}, but also replaces the local member ID. An empty argument clears the cache. */
     void reset(Optional<PersistedMembers> members) {
-        localId = members.map(PersistedMembers::localId).map(MemberId::parse).orElse(null);
+        claimedId = members.map(PersistedMembers::localId).map(MemberId::parse).orElse(null);
+        copy = false;
         if (members.isPresent()) {
             switchTo(members.get().toMemberList());
             write();
@@ -186,17 +222,18 @@ public final class MemberCache {
 
     /** Caches the local member ID, which changes when the member is replaced. */
     void updateLocalId(MemberId id) {
-        if (id.equals(localId)) {
+        if (id.equals(claimedId)) {
             return;
         }
-        if (localId != null) {
+        if (claimedId != null) {
             log.warn(
                     "The local member ID changed from {} to {}: the member was replaced, or the endpoint belongs to another"
                             + " member. Compare etcd-agentctl members with etcd-agent --check-config",
-                    localId.hex(),
+                    claimedId.hex(),
                     id.hex());
         }
-        localId = id;
+        claimedId = id;
+        copy = false;
         write();
     }
 
@@ -207,7 +244,7 @@ public final class MemberCache {
         writtenAtNanos = time.nanos();
         Instant confirmedAt = time.now().minusNanos(writtenAtNanos - confirmedAtNanos);
         file.write(
-                PersistedMembers.of(list, localId(), confirmedAt),
+                PersistedMembers.of(list, localId(), originalId(), confirmedAt),
                 "After a restart, the agent may not find the other members.");
     }
 }

@@ -23,6 +23,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
@@ -32,6 +33,7 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Rollback;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.observation.rollback.HighWaterRecords.Records;
@@ -46,7 +48,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -99,7 +100,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     private final StateFile<PersistedState> file;
     private final EtcdUnit unit;
-    private final Predicate<Member> isUnexpectedMember;
+    private final Supplier<Optional<ConfiguredMember>> settings;
     private final EtcdConnections connections;
     private final HighWaterRecords store;
     private final String host;
@@ -147,21 +148,21 @@ public final class RollbackDetector implements AutoCloseable {
     /**
      * Loads the persisted state. An unreadable file is moved aside with a warning.
      *
-     * @param isUnexpectedMember tests whether a member differs from the one in the local configuration
+     * @param settings returns the member that etcd's settings describe, without blocking
      * @param keyPrefix the prefix of the agents' high-water records
      * @param host the local host name, for messages
      */
     public RollbackDetector(
             Path stateDirectory,
             EtcdUnit unit,
-            Predicate<Member> isUnexpectedMember,
+            Supplier<Optional<ConfiguredMember>> settings,
             EtcdConnections connections,
             String keyPrefix,
             String host,
             Time time) {
         this.file = HighWaterMarks.stateFile(stateDirectory);
         this.unit = unit;
-        this.isUnexpectedMember = isUnexpectedMember;
+        this.settings = settings;
         this.connections = connections;
         this.store = new HighWaterRecords(connections, keyPrefix, time);
         this.host = host;
@@ -467,6 +468,10 @@ public final class RollbackDetector implements AutoCloseable {
             // A member that is no longer listed was replaced, which resolves its rollback.
             rollbacks.keySet().removeIf(id -> list.find(id).isEmpty());
         }
+        if (localId != null && observation.cluster().originalId().equals(Optional.of(localId))) {
+            // The mark came with the copied files, and only the original's agent may publish one.
+            localId = null;
+        }
         invocation(observation).ifPresent(currentInvocation -> trackLocalMember(currentInvocation, observation));
         checkForLostWrites(observation, list);
         save();
@@ -577,26 +582,21 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Returns the member ID that Raft logged at startup. If that line is missing, falls back to the member at the local
-     * endpoint. The fallback is skipped if the configuration specifies a different member, because the endpoint then
-     * points to another host.
+     * Returns the member that the invocation runs: the one that Raft logged at startup or, if that line is missing, the
+     * one at the local endpoint. Empty if that member belongs to another host.
      */
     private Optional<MemberId> identifyLocalMember(Startup currentStartup, HealthObservation observation) {
-        if (currentStartup.raftStart().isPresent() || !currentStartup.searched()) {
-            // A copy of the data, or a start with etcd's defaults, can have the ID of a member on another host.
-            ClusterView view = observation.cluster();
-            return currentStartup
-                    .raftStart()
-                    .map(RaftStart::memberId)
-                    .filter(id -> view.status(id).isEmpty()
-                            || view.localId().equals(Optional.of(id))
-                            || view.localMember().filter(isUnexpectedMember).isPresent());
+        ClusterView view = observation.cluster();
+        Optional<MemberId> logged = currentStartup.raftStart().map(RaftStart::memberId);
+        HostIdentity identity = HostIdentity.find(view, settings.get(), logged);
+        if (logged.isEmpty() && currentStartup.searched()) {
+            return identity.id()
+                    .filter(id -> identity.basis() == HostIdentity.Basis.RESPONSE
+                            && view.find(id).isPresent());
         }
-        return observation
-                .cluster()
-                .localMember()
-                .filter(isUnexpectedMember.negate())
-                .map(Member::id);
+        // A new member has not responded yet. A start with etcd's defaults can have the ID of another host's member.
+        return logged.filter(id -> identity.original().isEmpty()
+                && (view.status(id).isEmpty() || identity.id().equals(logged)));
     }
 
     private Optional<RaftStart> raftStart() {

@@ -79,7 +79,7 @@ public final class LeaveOperation extends MembershipOperation {
         HealthObservation observation = observer.observe();
         run.recordInvocationId();
         if (observation.cluster().confirmsAbsenceOf(member)) {
-            List<GateView> failedGates = Gate.failed(checkLocalHost(observation));
+            List<GateView> failedGates = Gate.failed(checkLocalHost(observation, Set.of()));
             if (!failedGates.isEmpty()) {
                 throw OperationAbortedException.refused(failedGates);
             }
@@ -99,7 +99,7 @@ public final class LeaveOperation extends MembershipOperation {
     private Optional<ClusterView> resume() throws OperationAbortedException {
         Optional<ClusterView> remainingCluster = resumeRemoval(member);
         // An operator may have added this host to the cluster again while the agent was down.
-        List<GateView> mismatch = Gate.failed(checkLocalHost(observer.observe())).stream()
+        List<GateView> mismatch = Gate.failed(checkLocalHost(observer.observe(), Set.of())).stream()
                 .filter(gate -> gate.is(GateId.SAME_MEMBER))
                 .toList();
         if (remainingCluster.isPresent() && !mismatch.isEmpty()) {
@@ -171,12 +171,12 @@ public final class LeaveOperation extends MembershipOperation {
         if (!input.cluster().confirmsAbsenceOf(member)) {
             results.addAll(Gate.check(RemovalGates.LEAVE, RemovalContext.of(input, member.hex()), overrides));
         }
-        results.addAll(checkLocalHost(input.observation()));
+        results.addAll(checkLocalHost(input.observation(), overrides));
         return results;
     }
 
     /** Checks that the agent can stop etcd and move its data aside, and that both belong to the leaving member. */
-    private List<GateView> checkLocalHost(HealthObservation observation) {
+    private List<GateView> checkLocalHost(HealthObservation observation, Set<GateId> overrides) {
         Optional<MemberId> dataOwner = Optional.empty();
         GateView dataGate;
         try {
@@ -192,7 +192,7 @@ public final class LeaveOperation extends MembershipOperation {
         }
         return List.of(
                 RemovalGates.checkUnit(observation, localEtcd.unit().manualCommands()),
-                RemovalGates.checkSameMember(observation.cluster(), member, localEtcd.configuredMember(), dataOwner),
+                RemovalGates.checkSameMember(observation, member, localEtcd.configuredMember(), dataOwner, overrides),
                 dataGate);
     }
 }

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.assessment.DataContents;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
@@ -17,6 +16,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.GateStage;
@@ -227,7 +227,9 @@ final class JoinGateCheck {
         ClusterView preview = replacement.otherClusters().preview(list);
         return preview.toBuilder()
                 .observations(preview.observations().stream()
-                        .map(observation -> withLiveness(observation, host))
+                        .map(observation -> preview.hasForeignAddress(observation.member())
+                                ? observation
+                                : withLiveness(observation, host))
                         .toList())
                 .build();
     }

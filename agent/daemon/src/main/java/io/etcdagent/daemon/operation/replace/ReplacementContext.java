@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import java.net.URI;
 import java.util.List;

@@ -5,7 +5,6 @@ import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
@@ -15,6 +14,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
@@ -42,7 +42,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final JoinSupport CONTAINER = new JoinSupport.Wrapped("etcd.service runs etcd through podman");
 
     RecoverGatesTest() {
-        super("unit-state cluster-reachable member-identified member-dead quorum-after-stop"
+        super("unit-state cluster-reachable member-identified same-member member-dead quorum-after-stop"
                 + " no-alarm no-learner-joining one-leader no-other-disruption lock-available etcd-binary"
                 + " data-directory disk-space");
     }
@@ -72,6 +72,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     static Stream<GateCase> missingEvidenceCases() {
         Optional<ConfiguredMember> withoutUrl = Optional.of(configured("m1", Optional.of(id(1))));
         return Stream.of(
+                failing(localDown().foreignAddress(1), "peer address is not on this host", "same-member"),
                 failing(localDown().unit(Optional.empty()), "unit state unavailable", "unit-state member-dead"),
                 failing(
                         localDown().unit(Optional.of(ClusterFixture.unit(ActiveState.UNKNOWN, Optional.empty()))),
@@ -232,9 +233,10 @@ class RecoverGatesTest extends AbstractGatesTest {
 
     @Test
     void check_allOverridden_onlySoftGatesPass() {
-        Set<GateId> soft = Set.of(GateId.NO_ALARM);
+        Set<GateId> soft = Set.of(GateId.SAME_MEMBER, GateId.NO_ALARM);
         ClusterFixture allFailing = ClusterFixture.withFailedLocalMember(2)
                 .reachable(1)
+                .foreignAddress(1)
                 .unit(Optional.empty())
                 .unstarted(4, true)
                 .alarm(2, "NOSPACE")

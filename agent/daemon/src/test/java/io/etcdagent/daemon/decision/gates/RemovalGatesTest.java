@@ -6,10 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.params.provider.Arguments.arguments;
 
-import io.etcdagent.daemon.decision.assessment.ConfiguredMember;
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.GateNames;
@@ -124,28 +124,39 @@ final class RemovalGatesTest {
 
     @Test
     void checkSameMember_dataOrSettingsOfAnotherMember_fails() {
-        ClusterView cluster = ClusterFixture.of(3).cluster();
+        HealthObservation cluster = ClusterFixture.of(3).observation();
         Optional<ConfiguredMember> m1 =
                 Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
         Optional<ConfiguredMember> m2 =
                 Optional.of(ClusterFixture.configured("m2", Optional.empty(), ClusterFixture.peerUrl(2)));
 
-        assertTrue(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(1)))
+        assertTrue(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(1)), Set.of())
                 .passed());
-        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(2)))
+        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(2)), Set.of())
                 .passed());
-        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m2, Optional.empty())
+        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m2, Optional.empty(), Set.of())
+                .passed());
+    }
+
+    @Test
+    void checkSameMember_memberRespondsWhileUnitIsDown_cannotBeOverridden() {
+        HealthObservation observation = ClusterFixture.of(3)
+                .unit(ClusterFixture.withFailedLocalMember(3).observation().unit())
+                .observation();
+
+        assertFalse(RemovalGates.checkSameMember(
+                        observation, id(1), Optional.empty(), Optional.of(id(1)), Set.of(GateId.SAME_MEMBER))
                 .passed());
     }
 
     @Test
     void checkSameMember_replacementHasTakenOverName_passes() {
-        ClusterView cluster =
-                ClusterFixture.withLeader(3, 2).removed(1).voter(4, "m1").cluster();
+        HealthObservation cluster =
+                ClusterFixture.withLeader(3, 2).removed(1).voter(4, "m1").observation();
         Optional<ConfiguredMember> configured =
                 Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
 
-        assertTrue(RemovalGates.checkSameMember(cluster, id(1), configured, Optional.of(id(1)))
+        assertTrue(RemovalGates.checkSameMember(cluster, id(1), configured, Optional.of(id(1)), Set.of())
                 .passed());
     }
 

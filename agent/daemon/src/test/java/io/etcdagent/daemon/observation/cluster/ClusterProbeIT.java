@@ -89,7 +89,7 @@ class ClusterProbeIT {
 
     private static ClusterView observeRoutine(TestObserver observer) throws InterruptedException {
         Optional<ClusterView> view = observer.probe().observeRoutine();
-        return view.isPresent() ? view.get() : observer.probe().observeForDisplay();
+        return view.isPresent() ? view.get() : observer.probe().observeForDisplay(Optional.empty());
     }
 
     private static double countRoutineCalls(TestObserver observer, EtcdProcess member) throws Exception {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.SystemTime;
@@ -30,6 +31,8 @@ public final class TestObserver implements AutoCloseable {
         this.probe = new ClusterProbe(
                 connections,
                 member::clientUrl,
+                Optional::empty,
+                new Network(),
                 new MemberCache(stateDirectory, new SystemTime()),
                 executor,
                 new SystemTime(),
@@ -51,7 +54,7 @@ public final class TestObserver implements AutoCloseable {
     }
 
     public ClusterView observe() throws InterruptedException {
-        return probe.observe();
+        return probe.observe(Optional.empty());
     }
 
     /** Probes until the member list is confirmed and the local member is known. */

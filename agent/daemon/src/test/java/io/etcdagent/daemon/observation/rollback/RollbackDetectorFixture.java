@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
@@ -64,7 +65,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
         detector = new RollbackDetector(
                 directory,
                 new FakeUnit(this::unitState, invocationId -> log()),
-                candidate -> !candidate.name().equals(member.name()),
+                () -> Optional.of(new ConfiguredMember(member.name(), List.of(member.peerUrl()), Optional.empty())),
                 connections,
                 KEY_PREFIX,
                 "host of " + member.name(),

@@ -340,7 +340,7 @@ class RollbackDetectorTest {
                             logReadCount++;
                             return List.of(logs.getOrDefault(invocationId, ""));
                         }),
-                member -> false,
+                Optional::empty,
                 connections,
                 "/test/high-water/",
                 "host1",

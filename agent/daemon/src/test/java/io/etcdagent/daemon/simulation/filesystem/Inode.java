@@ -3,6 +3,7 @@ package io.etcdagent.daemon.simulation.filesystem;
 import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.SortedMap;
@@ -155,11 +156,25 @@ public final class Inode {
         return copy;
     }
 
+    /** Copies the files of the source's volume, which may be on another host. Volumes that are mounted here stay. */
     void copyFrom(Inode source) {
         content = source.content;
         syncedContent = source.content;
         modifiedAt = source.modifiedAt;
+        Map<String, Inode> previous = Map.copyOf(entries);
         entries.clear();
-        source.entries.forEach((name, entry) -> entries.put(name, entry.volume == volume ? entry.copy() : entry));
+        source.entries.forEach((name, entry) -> {
+            Inode existing = previous.get(name);
+            if (entry.volume != source.volume) {
+                entries.put(name, volume == source.volume || existing == null ? entry : existing);
+                return;
+            }
+            Inode copy = new Inode(volume, entry.directory);
+            if (existing != null) {
+                copy.entries.putAll(existing.entries);
+            }
+            copy.copyFrom(entry);
+            entries.put(name, copy);
+        });
     }
 }

@@ -69,7 +69,7 @@ public final class Volume extends FileStore {
         return new Image(root.copy());
     }
 
-    /** Replaces all files with those of an image of this volume. */
+    /** Replaces all files with those of an image of this volume, or of the same volume of another host. */
     public void restore(Image image) {
         root.copyFrom(image.root());
         commitAll();

@@ -1,10 +1,10 @@
-package io.etcdagent.daemon.decision.assessment;
+package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.UrlHost;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -14,7 +14,7 @@ import java.util.stream.Collectors;
 
 /**
  * The member that the local unit runs, according to etcd's settings. The member may have been removed from the cluster,
- * and a misconfigured agent may be connected to a different member.
+ * and the settings may have been copied from another host. {@link HostIdentity} weighs them against the other evidence.
  *
  * @param name etcd's {@code --name}
  * @param peerUrls etcd's {@code --initial-advertise-peer-urls}. Peer URLs are unique in a cluster, so they identify the
@@ -22,6 +22,13 @@ import java.util.stream.Collectors;
  * @param lastKnownId the member ID that this agent last observed; empty if the member has never responded
  */
 public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberId> lastKnownId) {
+
+    /** The name that etcd has if none is set, or that it seems to have if a wrapper hides its settings. */
+    public static final String DEFAULT_NAME = "default";
+
+    public static ConfiguredMember of(LocalMember member, Optional<MemberId> lastKnownId) {
+        return new ConfiguredMember(member.settings().name().value(), member.peerUrls(), lastKnownId);
+    }
 
     /** The status of the local node in the member list. */
     public sealed interface Membership {
@@ -109,6 +116,16 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                 .filter(member -> member.name().equals(name))
                 .findFirst()
                 .filter(entry -> !entry.id().equals(respondingMember.id()));
+    }
+
+    /** Returns whether the settings name a member, but no entry has its peer URL. */
+    boolean hasUnlistedPeerUrl(MemberList memberList) {
+        return !name.equals(DEFAULT_NAME) && memberList.members().stream().noneMatch(this::sharesPeerUrl);
+    }
+
+    /** Returns whether no entry has this member's peer URL or its name. A member that has moved keeps its name. */
+    boolean isStrangerTo(MemberList memberList) {
+        return hasUnlistedPeerUrl(memberList) && memberList.findByNameOrId(name).isEmpty();
     }
 
     /** Also true for an entry with this member's name and peer address whose port has changed since. */
