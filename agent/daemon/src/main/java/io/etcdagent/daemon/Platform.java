@@ -19,7 +19,6 @@ import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.NextStart;
-import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.files.StateDirectory;
 import io.etcdagent.daemon.host.systemd.DefinitionCache;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
@@ -38,6 +37,7 @@ import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.ServiceDefinition;
@@ -59,6 +59,7 @@ import java.util.stream.Stream;
 public class Platform {
 
     private static final UnitName RESCUE_TIMER = new UnitName("etcd-agent-rescue.timer");
+    private static final Path PROC = Path.of("/proc");
     private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
@@ -87,7 +88,7 @@ public class Platform {
         NextStart nextStart = discovery().readNextStart(deployment);
         // The unit's user may have changed since etcd-agent-adapt ran, and that user may be able to replace the
         // program.
-        if (nextStart.user().isPresent() && isRoot()) {
+        if (nextStart.user().isPresent() && CurrentUser.isRoot()) {
             throw new UnitException("the agent runs as root, but " + nextStart.unit() + " runs as "
                     + nextStart.user().get()
                     + ". Run '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
@@ -104,7 +105,7 @@ public class Platform {
      */
     Optional<Command.Result> rerunAsEtcdUser(UnitName unit, boolean exportsUnitFiles)
             throws IOException, SystemdException {
-        if (!isRoot()) {
+        if (!CurrentUser.isRoot()) {
             return Optional.empty();
         }
         ServiceDefinition service = definitions.read(unit);
@@ -115,17 +116,8 @@ public class Platform {
         return UnprivilegedCheck.run(service, System.getenv(), files);
     }
 
-    /** Returns whether this process runs as root. Returns true if the user cannot be determined. */
-    private static boolean isRoot() {
-        try {
-            return ReadAccess.effectiveUid() == 0;
-        } catch (IOException e) {
-            return true;
-        }
-    }
-
     private EtcdDiscovery discovery() {
-        return new EtcdDiscovery(definitions, Path.of("/proc"), System.getenv());
+        return new EtcdDiscovery(definitions, PROC, System.getenv());
     }
 
     /**

@@ -29,6 +29,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -72,6 +73,8 @@ final class RebuildIT {
         awaitHighWaterMark();
         loseDisk(second);
         loseDisk(third);
+        // An agent that runs as root then gives the restore tool pinned paths.
+        Files.setPosixFilePermissions(first.dataDirectory(), PosixFilePermissions.fromString("rwxrwxrwx"));
 
         assertRefusedBy(rebuildRequest().withAcceptLoss(null), GateId.LOSS_ACCEPTED);
         assertRefusedBy(rebuildRequest().withAcceptLoss(List.of(second.name())), GateId.LOSS_ACCEPTED);

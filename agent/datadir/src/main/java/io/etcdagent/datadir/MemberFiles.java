@@ -1,17 +1,16 @@
 package io.etcdagent.datadir;
 
+import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 
 /**
  * The directories that hold a member's WAL, database file and snapshots. The layout is defined in etcd's {@code
@@ -75,10 +74,10 @@ public record MemberFiles(Path wal, Path snap) {
      * @throws IOException if the file is missing, unreadable or not a regular file
      */
     public static FileChannel open(Path file) throws IOException {
-        if (!Files.readAttributes(file, BasicFileAttributes.class).isRegularFile()) {
+        if (!SafeFiles.readAttributes(file).isRegularFile()) {
             throw new IOException(file + " is not a regular file");
         }
-        return FileChannel.open(file, StandardOpenOption.READ);
+        return SafeFiles.open(file, Set.of(StandardOpenOption.READ));
     }
 
     /** Returns the names of the WAL segments in replay order. */
@@ -88,13 +87,9 @@ public record MemberFiles(Path wal, Path snap) {
 
     /** Returns the sorted names of the files that fully match the pattern. */
     public static List<String> listNames(Path directory, Pattern pattern) throws IOException {
-        try (Stream<Path> files = Files.list(directory)) {
-            return files.map(file -> String.valueOf(file.getFileName()))
-                    .filter(pattern.asMatchPredicate())
-                    .sorted()
-                    .toList();
-        } catch (UncheckedIOException e) {
-            throw e.getCause();
-        }
+        return SafeFiles.list(directory).stream()
+                .map(file -> String.valueOf(file.getFileName()))
+                .filter(pattern.asMatchPredicate())
+                .toList();
     }
 }

@@ -31,9 +31,15 @@ import javax.net.ssl.X509TrustManager;
 /**
  * A PEM file that contains certificates or a private key.
  *
+ * @param reader reads the file
  * @param accessDeniedMessage maps the path to the error message for a permission failure
  */
-public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
+public record PemFile(Path path, ContentReader reader, UnaryOperator<String> accessDeniedMessage) {
+
+    /** Returns the content of a file, with the errors of {@link Files#readAllBytes}. */
+    public interface ContentReader {
+        byte[] read(Path path) throws IOException;
+    }
 
     private static final Pattern PRIVATE_KEY_BLOCK =
             Pattern.compile("-----BEGIN ((?:[A-Z]+ )?)PRIVATE KEY-----(.*?)-----END", Pattern.DOTALL);
@@ -50,7 +56,7 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
 
     /** Creates an instance with the default message for permission failures. */
     public PemFile(Path path) {
-        this(path, file -> "permission denied. Check: ls -l " + ShellWords.quote(file));
+        this(path, Files::readAllBytes, file -> "permission denied. Check: ls -l " + ShellWords.quote(file));
     }
 
     /** Returns the certificates in the file. The list is never empty. */
@@ -162,7 +168,7 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
 
     private byte[] read() throws TlsFilesException {
         try {
-            return Files.readAllBytes(path);
+            return reader.read(path);
         } catch (NoSuchFileException e) {
             throw new TlsFilesException(path, "no such file", e);
         } catch (AccessDeniedException e) {

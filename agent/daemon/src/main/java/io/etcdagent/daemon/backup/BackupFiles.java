@@ -17,6 +17,8 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.files.PinnedPath;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.transfer.TransferProgress;
@@ -46,7 +48,6 @@ import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -135,8 +136,8 @@ public class BackupFiles {
 
     /** Returns the backups in a directory, latest first. */
     public static List<Backup> list(Path directory) throws IOException {
-        try (Stream<Path> files = Files.list(directory)) {
-            return files.flatMap(file -> parse(file).stream())
+        try {
+            return SafeFiles.list(directory).stream().flatMap(file -> parse(file).stream())
                     .sorted(Comparator.comparing(Backup::startedAt).reversed())
                     .toList();
         } catch (NoSuchFileException e) {
@@ -152,7 +153,7 @@ public class BackupFiles {
                             file,
                             TIME_FORMAT.parse(matcher.group(1), Instant::from),
                             Long.parseLong(matcher.group(2)),
-                            Files.size(file),
+                            SafeFiles.readAttributes(file).size(),
                             matcher.group(3) != null))
                     : Optional.empty();
         } catch (DateTimeException | IOException e) {
@@ -172,6 +173,7 @@ public class BackupFiles {
                             + "'. " + volumes.forgetStep().text()));
         }
         try {
+            SafeFiles.checkLinks(directory);
             if (!ensureDirectory() || !Files.isWritable(directory)) {
                 return Optional.of(describeUnusableDirectory(diagnoseDirectory()));
             }
@@ -200,7 +202,7 @@ public class BackupFiles {
             return true;
         }
         try {
-            Files.createDirectory(directory, PosixFilePermissions.asFileAttribute(DIRECTORY_PERMISSIONS));
+            SafeFiles.createDirectory(directory, PosixFilePermissions.asFileAttribute(DIRECTORY_PERMISSIONS));
             return true;
         } catch (IOException e) {
             log.debug("Cannot create {}: {}", directory, e.toString());
@@ -238,8 +240,8 @@ public class BackupFiles {
 
     /** Deletes the temporary files of a failed or interrupted backup. */
     public void deleteTempFiles() throws IOException {
-        Files.deleteIfExists(tempFile);
-        Files.deleteIfExists(tempFile.resolveSibling(tempFile.getFileName() + ".part"));
+        SafeFiles.deleteIfExists(tempFile);
+        SafeFiles.deleteIfExists(tempFile.resolveSibling(tempFile.getFileName() + ".part"));
     }
 
     /**
@@ -264,7 +266,7 @@ public class BackupFiles {
             VerifiedSnapshot snapshot = new SnapshotFile(tempFile, time).take(member, onProgress);
             MvccStore.Info info = verifyTempFile(member);
             Path file = directory.resolve("etcd-" + TIME_FORMAT.format(startedAt) + "-r" + info.revision() + ".db");
-            Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
+            SafeFiles.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncParent(file);
             evictFromPageCache(file);
             Backup backup = new Backup(file, startedAt, info.revision(), snapshot.bytes(), false);
@@ -286,9 +288,9 @@ public class BackupFiles {
      * verification do not compete with etcd for disk I/O.
      */
     private void evictFromPageCache(Path file) {
-        try {
+        try (PinnedPath pinned = PinnedPath.of(file)) {
             Command.Result result = launcher.run(
-                    new Command(List.of("dd", "if=" + file, "iflag=nocache", "count=0"), EVICTION_TIMEOUT));
+                    new Command(List.of("dd", "if=" + pinned.path(), "iflag=nocache", "count=0"), EVICTION_TIMEOUT));
             if (!result.succeeded()) {
                 log.debug("Cannot evict {} from the page cache: {}", file, result.stderr());
             }
@@ -316,7 +318,7 @@ public class BackupFiles {
             }
             // Backdate the file first, so that any failure below leads to a retry in a day. Keep its content, because
             // the previous rehearsal may not have run yet.
-            Files.setLastModifiedTime(
+            SafeFiles.setLastModifiedTime(
                     request.path(),
                     FileTime.from(backup.startedAt().minus(REHEARSAL_INTERVAL).plus(REHEARSAL_RETRY_DELAY)));
             KvHash hash =
@@ -361,7 +363,7 @@ public class BackupFiles {
                 if (candidate.startedAt().isBefore(latest.startedAt().minus(retention.age()))
                         && candidate.revision() <= latest.revision()
                         && containsAnyMember(memberIds, candidate.file())) {
-                    Files.deleteIfExists(candidate.file());
+                    SafeFiles.deleteIfExists(candidate.file());
                     log.info("Deleted expired backup {}", candidate.file());
                 }
             }
@@ -417,7 +419,7 @@ public class BackupFiles {
             Path corruptFile = backup.file().resolveSibling(backup.name() + CORRUPT_SUFFIX);
             String renameNote;
             try {
-                Files.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
+                SafeFiles.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
                 renameNote = " and was renamed with the suffix '" + CORRUPT_SUFFIX + "'";
             } catch (IOException ignored) {
                 renameNote = " and could not be renamed";

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.api.http;
 
-import io.etcdagent.daemon.host.files.ReadAccess;
+import io.etcdagent.datadir.files.CurrentUser;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
@@ -239,7 +239,7 @@ public final class UnixListener implements AutoCloseable {
         private static final Path PASSWD = Path.of("/etc/passwd");
 
         static LocalUsers read() throws IOException {
-            int agentUid = ReadAccess.effectiveUid();
+            int agentUid = CurrentUser.effectiveUid();
             try {
                 return new LocalUsers(agentUid, parsePasswd(Files.readAllLines(PASSWD, StandardCharsets.ISO_8859_1)));
             } catch (IOException e) {

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.decision.assessment;
 
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
@@ -16,7 +17,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.LongSupplier;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -91,10 +91,8 @@ public final class CachedWalReader {
         Map<Path, Map<String, Object>> fingerprints = new HashMap<>();
         for (Path directory :
                 Files.notExists(files.snap()) ? List.of(files.wal()) : List.of(files.wal(), files.snap())) {
-            try (Stream<Path> entries = Files.list(directory)) {
-                for (Path file : entries.toList()) {
-                    fingerprints.put(file, fingerprint(file));
-                }
+            for (Path file : SafeFiles.list(directory)) {
+                fingerprints.put(file, fingerprint(file));
             }
         }
         return fingerprints;
@@ -102,7 +100,7 @@ public final class CachedWalReader {
 
     private static Map<String, Object> fingerprint(Path file) throws IOException {
         try {
-            return Files.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime");
+            return SafeFiles.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime");
         } catch (NoSuchFileException e) {
             // A link that is broken in the agent's sandbox may resolve for etcd, so the file is not missing.
             throw new IOException(file + " is a broken link or was just removed", e);

@@ -11,6 +11,7 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
@@ -27,7 +28,6 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -85,7 +85,7 @@ public final class DiskReader {
         List<String> segments = List.of();
         List<String> snapshots = List.of();
         try {
-            if (listFiles(directory).isEmpty()) {
+            if (SafeFiles.list(directory).isEmpty()) {
                 state = DirectoryState.EMPTY;
             }
             segments = listNames(walDirectory);
@@ -199,19 +199,11 @@ public final class DiskReader {
     /** Returns the file names, or an empty list if the directory does not exist. Throws if it is unreadable. */
     private static List<String> listNames(Path directory) throws IOException {
         try {
-            return listFiles(directory).stream()
+            return SafeFiles.list(directory).stream()
                     .map(file -> String.valueOf(file.getFileName()))
                     .toList();
         } catch (NoSuchFileException | NotDirectoryException e) {
             return List.of();
-        }
-    }
-
-    private static List<Path> listFiles(Path directory) throws IOException {
-        try (Stream<Path> files = Files.list(directory)) {
-            return files.toList();
-        } catch (UncheckedIOException e) {
-            throw new IOException(e);
         }
     }
 

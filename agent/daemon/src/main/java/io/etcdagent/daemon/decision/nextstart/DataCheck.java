@@ -15,6 +15,8 @@ import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.datadir.files.UntrustedLinkException;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
@@ -60,7 +62,9 @@ final class DataCheck {
 
     List<PreflightFinding> check(NextStart nextStart, ClusterView cluster) {
         try {
-            return inspect(nextStart, cluster);
+            return Stream.concat(inspect(nextStart, cluster).stream(), checkInhibitorLink(nextStart).stream()).toList();
+        } catch (UntrustedLinkException e) {
+            return List.of(notChecked(String.valueOf(e.getMessage())));
         } catch (IOException e) {
             // etcd runs as the same user and would exit with the same error. The finding must not block a recovery.
             return List.of(new PreflightFinding(
@@ -90,6 +94,7 @@ final class DataCheck {
         if (blockReason.isPresent()) {
             return List.of(startBlocked(data, blockReason.get()));
         }
+        data.checkLinks();
         if (!nextStart.isComplete()) {
             return checkWithWrapper(nextStart, runningWal.orElse(configuredWal));
         }
@@ -164,6 +169,17 @@ final class DataCheck {
                         volumes.forgetStep()));
     }
 
+    /** A link is no inhibitor and says nothing about the data, but etcd follows it and then usually exits. */
+    private static Optional<PreflightFinding> checkInhibitorLink(NextStart nextStart) {
+        Path link = new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.empty()).inhibitorPath();
+        return Files.isSymbolicLink(link)
+                ? Optional.of(new PreflightFinding(
+                        Kind.NO_DATABASE,
+                        link + " is a symbolic link, through which etcd would test its write access.",
+                        "Find out who created the link, and delete it"))
+                : Optional.empty();
+    }
+
     private static PreflightFinding startBlocked(DataDirectory data, String reason) {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
@@ -189,9 +205,8 @@ final class DataCheck {
             return false;
         }
         // This host is new or was wiped, unless only the WAL is elsewhere, or the data is in a subdirectory.
-        try (Stream<Path> entries = Files.list(directory)) {
-            return entries.noneMatch(entry -> entry.endsWith("member") || Files.exists(entry.resolve("member")));
-        }
+        return SafeFiles.list(directory).stream()
+                .noneMatch(entry -> entry.endsWith("member") || Files.exists(entry.resolve("member")));
     }
 
     /** Returns where the WAL was last found. Saves the expected location if it is there now. */

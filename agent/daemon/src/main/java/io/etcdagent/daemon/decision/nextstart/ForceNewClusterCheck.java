@@ -2,10 +2,10 @@ package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -77,7 +77,7 @@ final class ForceNewClusterCheck {
 
     /** Returns the logical lines of a script or a unit file, without comments and messages. */
     private static String read(Path file) {
-        try (InputStream input = Files.newInputStream(file)) {
+        try (InputStream input = SafeFiles.newInputStream(file)) {
             String text = new String(input.readNBytes(MAX_FILE_BYTES), StandardCharsets.ISO_8859_1);
             return COMMENT_OR_MESSAGE.matcher(text).replaceAll("").replace("\\\n", " ");
         } catch (IOException e) {

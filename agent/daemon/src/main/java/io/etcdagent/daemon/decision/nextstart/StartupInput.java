@@ -3,6 +3,7 @@ package io.etcdagent.daemon.decision.nextstart;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.files.PathLookup;
 import io.etcdagent.daemon.host.files.Sha256;
+import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -50,7 +51,7 @@ record StartupInput(String name, List<String> values, List<Path> files, List<Pat
                     Files.size(file) <= MAX_HASHED_BYTES && Files.isRegularFile(file) && Files.isReadable(file);
             // Digests are saved, so this format must not change.
             String metadata = List.of(file, Fingerprint.of(file).attributes()).toString();
-            digest.update(hashable ? Files.readAllBytes(file) : metadata.getBytes(StandardCharsets.UTF_8));
+            digest.update(hashable ? SafeFiles.readAllBytes(file) : metadata.getBytes(StandardCharsets.UTF_8));
         }
         return HexFormat.of().formatHex(digest.digest());
     }

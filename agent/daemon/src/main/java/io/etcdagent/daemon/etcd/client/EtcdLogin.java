@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.client;
 
 import io.etcdagent.daemon.host.files.ReadAccess;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -33,7 +34,7 @@ public record EtcdLogin(String user, Path passwordFile) {
                 throw new IOException(passwordFile + ": the password of etcd user " + user
                         + " must not be world-readable. Run 'chmod o-rwx " + ShellWords.quote(passwordFile) + "'");
             }
-            String password = Files.readString(passwordFile).lines().findFirst().orElse("");
+            String password = SafeFiles.readString(passwordFile).lines().findFirst().orElse("");
             if (password.isEmpty()) {
                 throw new IOException(
                         passwordFile + ": the first line is empty (expected the password of etcd user " + user + ")");

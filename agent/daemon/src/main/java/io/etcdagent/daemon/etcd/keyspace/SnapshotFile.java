@@ -9,6 +9,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.BoltFile;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -81,15 +82,15 @@ public final class SnapshotFile {
         Path partFile = directory.resolve(path.getFileName() + ".part");
         try {
             try {
-                Files.deleteIfExists(partFile);
+                SafeFiles.deleteIfExists(partFile);
                 String sha256 = download(member, partFile, timeout, idleTimeout, onProgress);
-                long bytes = Files.size(partFile);
+                long bytes = SafeFiles.readAttributes(partFile).size();
                 verifyDatabase(partFile, bytes - SnapshotChecksum.BYTES);
-                Files.move(partFile, path, StandardCopyOption.ATOMIC_MOVE);
+                SafeFiles.move(partFile, path, StandardCopyOption.ATOMIC_MOVE);
                 AtomicFile.syncParent(path);
                 return new VerifiedSnapshot(path, bytes, sha256);
             } finally {
-                Files.deleteIfExists(partFile);
+                SafeFiles.deleteIfExists(partFile);
             }
         } catch (EtcdException e) {
             throw new SnapshotException("cannot take a snapshot: " + e.getMessage(), e);
@@ -109,7 +110,7 @@ public final class SnapshotFile {
             Duration idleTimeout,
             Consumer<TransferProgress> onProgress)
             throws EtcdException, IOException, SnapshotException {
-        try (FileChannel channel = FileChannel.open(
+        try (FileChannel channel = SafeFiles.open(
                 partFile,
                 Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.etcd.settings;
 
+import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.math.BigDecimal;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -66,7 +66,7 @@ public record ConfigFile(
                 .setAllowDuplicateKeys(true)
                 .build();
         ConfigFile config = new ConfigFile(
-                file, Files.readString(file), new LinkedHashMap<>(), new ArrayList<>(), new ArrayList<>());
+                file, SafeFiles.readString(file), new LinkedHashMap<>(), new ArrayList<>(), new ArrayList<>());
         try {
             if (new Load(loadSettings).loadFromString(config.text) instanceof Map<?, ?> content) {
                 // etcd matches keys case-insensitively and applies them in sorted order.

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.host.certificates;
 
 import io.etcdagent.daemon.host.files.ReadAccess;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.protocol.tls.PemFile;
 import java.nio.file.Path;
 
@@ -11,6 +12,6 @@ public final class AgentPem {
 
     /** Returns a PEM file whose permission errors explain how to grant the agent access. */
     public static PemFile of(Path path) {
-        return new PemFile(path, file -> ReadAccess.describeDenial(Path.of(file)));
+        return new PemFile(path, SafeFiles::readAllBytes, file -> ReadAccess.describeDenial(Path.of(file)));
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.host.files;
 
+import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -12,6 +13,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.Optional;
+import java.util.Set;
 
 /** A small text file with durable writes. */
 public final class AtomicFile {
@@ -30,7 +32,7 @@ public final class AtomicFile {
     /** Returns the content, or empty if the file does not exist. */
     public Optional<String> read() throws IOException {
         try {
-            return Optional.of(Files.readString(path, StandardCharsets.UTF_8));
+            return Optional.of(SafeFiles.readString(path));
         } catch (NoSuchFileException e) {
             return Optional.empty();
         }
@@ -43,12 +45,12 @@ public final class AtomicFile {
     public void write(String content) throws IOException {
         Path temporary = path.resolveSibling(path.getFileName() + ".new");
         writeAndSync(temporary, content, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-        Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
+        SafeFiles.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
         syncParent(path);
     }
 
     private static void writeAndSync(Path file, String content, OpenOption... options) throws IOException {
-        try (FileChannel channel = FileChannel.open(file, options)) {
+        try (FileChannel channel = SafeFiles.open(file, Set.of(options))) {
             ByteBuffer bytes = ByteBuffer.wrap(content.getBytes(StandardCharsets.UTF_8));
             while (bytes.hasRemaining()) {
                 channel.write(bytes);
@@ -70,14 +72,14 @@ public final class AtomicFile {
             number++;
             target = path.resolveSibling(path.getFileName() + "." + suffix + "-" + number);
         } while (Files.exists(target, LinkOption.NOFOLLOW_LINKS));
-        Files.move(path, target);
+        SafeFiles.move(path, target);
         syncParent(path);
         return target;
     }
 
     /** Syncs the parent directory, which makes the creation, renaming or deletion of the entry durable (fsync(2)). */
     public static void syncParent(Path entry) throws IOException {
-        try (FileChannel directory = FileChannel.open(requireParent(entry), StandardOpenOption.READ)) {
+        try (FileChannel directory = SafeFiles.open(requireParent(entry), Set.of(StandardOpenOption.READ))) {
             directory.force(true);
         }
     }

@@ -1,6 +1,12 @@
 package io.etcdagent.daemon.host.files;
 
+import static io.etcdagent.datadir.files.SafeFiles.deleteRecursively;
+
 import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.files.PinnedPath;
+import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.datadir.files.UntrustedLinkException;
+import java.io.Closeable;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -9,9 +15,9 @@ import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -31,6 +37,9 @@ import org.slf4j.LoggerFactory;
  * creates any data, it tests its write access by creating a file with that name (IsDirWriteable in
  * client/pkg/fileutil), and exits if that fails. This works for every user and unit, survives a reboot, and needs no
  * change to etcd's settings.
+ *
+ * <p>The agent may be root while another user can write these directories, so all access goes through {@link
+ * SafeFiles}. The names that the agent creates itself are never symbolic links.
  */
 public final class DataDirectory {
 
@@ -43,13 +52,15 @@ public final class DataDirectory {
     private static final String INHIBITOR = ".touch";
     private static final String STAGING = "staged-by-etcd-agent";
 
+    /** The restore tool's directory in the staging directory. Some versions of the tool reject one that exists. */
+    private static final String RESTORED = "restored";
+
     /** Created in the staging directory once the old data has been moved aside. */
     private static final String OLD_DATA_MOVED = "old-data-moved";
 
     /** The files that etcd keeps in its WAL directory: segments, preallocated segments and backups of repaired ones. */
     private static final Pattern WAL_FILE = Pattern.compile("[0-9a-f-]+\\.(?:wal|tmp|wal\\.broken)");
 
-    private static final Pattern ANY_NAME = Pattern.compile(".*");
     private static final int MAX_REASON_BYTES = 1024;
 
     private final Path directory;
@@ -106,6 +117,7 @@ public final class DataDirectory {
      * @throws IOException if the data cannot be replaced. The message includes the remedy
      */
     public void checkReplaceable() throws IOException {
+        checkLinks();
         if (Files.isSymbolicLink(member()) || (exists(member()) && mounts.isMountPoint(member().toRealPath()))) {
             throw new IOException(
                     member() + " is a symbolic link or a mount point, so it cannot be renamed. Link or mount "
@@ -115,6 +127,12 @@ public final class DataDirectory {
         if (hasSeparateWal()) {
             checkWritable(wal);
         }
+    }
+
+    /** Throws {@link UntrustedLinkException} if the database or the WAL is behind a link that is not followed. */
+    public void checkLinks() throws IOException {
+        SafeFiles.checkLinks(MemberFiles.databaseFile(directory));
+        SafeFiles.checkLinks(wal);
     }
 
     private static void checkWritable(Path path) throws IOException {
@@ -150,11 +168,13 @@ public final class DataDirectory {
             }
             return;
         }
-        if (Files.isDirectory(inhibitor)) {
+        if (hasInhibitor()) {
             new AtomicFile(inhibitor.resolve(owner)).write(reason + "\n");
-            for (String name : MemberFiles.listNames(inhibitor, ANY_NAME)) {
-                if (!name.equals(owner)) {
-                    Files.delete(inhibitor.resolve(name));
+            try (PinnedPath pinned = PinnedPath.ofEntry(inhibitor)) {
+                for (Path file : SafeFiles.list(pinned.path())) {
+                    if (!file.endsWith(owner)) {
+                        deleteRecursively(file);
+                    }
                 }
             }
             return;
@@ -165,13 +185,13 @@ public final class DataDirectory {
         createDirectory(temporary);
         new AtomicFile(temporary.resolve(owner)).write(reason + "\n");
         // etcd leaves its test file behind if it is killed during the write test.
-        Files.deleteIfExists(inhibitor);
+        SafeFiles.deleteIfExists(inhibitor);
         rename(temporary, inhibitor);
     }
 
     /** Removes the start inhibitor, if there is one. */
     public void unblockStart() throws IOException {
-        if (Files.isDirectory(inhibitorPath())) {
+        if (hasInhibitor()) {
             Path temporary = directory.resolve(INHIBITOR + ".new");
             deleteRecursively(temporary);
             rename(inhibitorPath(), temporary);
@@ -180,21 +200,25 @@ public final class DataDirectory {
     }
 
     public boolean isStartBlockedBy(String owner) {
-        return exists(inhibitorPath().resolve(owner));
+        return hasInhibitor() && exists(inhibitorPath().resolve(owner));
+    }
+
+    private boolean hasInhibitor() {
+        return Files.isDirectory(inhibitorPath(), LinkOption.NOFOLLOW_LINKS);
     }
 
     /** Returns the reason that etcd is blocked from starting, or empty if there is no start inhibitor. */
     public Optional<String> startBlockReason() throws IOException {
-        if (!Files.isDirectory(inhibitorPath())) {
+        if (!hasInhibitor()) {
             return Optional.empty();
         }
-        for (String name : MemberFiles.listNames(inhibitorPath(), ANY_NAME)) {
-            Path file = inhibitorPath().resolve(name);
-            // This may run as root, and etcd's user controls the directory.
-            if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS)) {
-                try (InputStream in = Files.newInputStream(file, LinkOption.NOFOLLOW_LINKS)) {
-                    String reason = new String(in.readNBytes(MAX_REASON_BYTES), StandardCharsets.UTF_8);
-                    return Optional.of(reason.strip().replaceAll("\\p{C}", " "));
+        try (PinnedPath inhibitor = PinnedPath.ofEntry(inhibitorPath())) {
+            for (Path file : SafeFiles.list(inhibitor.path())) {
+                if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS)) {
+                    try (InputStream in = SafeFiles.newInputStream(file, LinkOption.NOFOLLOW_LINKS)) {
+                        String reason = new String(in.readNBytes(MAX_REASON_BYTES), StandardCharsets.UTF_8);
+                        return Optional.of(reason.strip().replaceAll("\\p{C}", " "));
+                    }
                 }
             }
         }
@@ -209,7 +233,7 @@ public final class DataDirectory {
      * subdirectory named SUFFIX. If that name is taken, a number is appended.
      */
     public void moveAside(String suffix) throws IOException {
-        if (!Files.isDirectory(inhibitorPath())) {
+        if (!hasInhibitor()) {
             throw new IOException(
                     "cannot move the data aside, because etcd is not blocked from starting by " + inhibitorPath());
         }
@@ -259,10 +283,13 @@ public final class DataDirectory {
      * it.
      */
     public DataDirectory staging() {
-        Path staging = directory.resolve(STAGING);
-        Path stagingWal =
-                hasSeparateWal() ? wal.resolve(STAGING).resolve("wal") : staging.resolve(directory.relativize(wal));
-        return new DataDirectory(staging, Optional.of(stagingWal), mounts);
+        return relocate(directory.resolve(STAGING), wal.resolve(STAGING).resolve("wal"));
+    }
+
+    /** Returns a data directory with the same layout in another place. */
+    private DataDirectory relocate(Path newDirectory, Path separateWal) {
+        Path newWal = hasSeparateWal() ? separateWal : newDirectory.resolve(directory.relativize(wal));
+        return new DataDirectory(newDirectory, Optional.of(newWal), mounts);
     }
 
     /** Creates the staging directories, accessible only to the current user. */
@@ -271,6 +298,47 @@ public final class DataDirectory {
         if (hasSeparateWal()) {
             createDirectory(wal.resolve(STAGING));
         }
+    }
+
+    /**
+     * The staging directories for a child process, which follows any link. Until this is closed, no other user can
+     * redirect their paths.
+     */
+    public record PinnedStaging(DataDirectory directory, PinnedPath data, PinnedPath walParent) implements Closeable {
+
+        /** Returns where the restore tool must write. {@link #acceptRestored} makes that the staged data. */
+        public DataDirectory restoreTarget() {
+            return directory.relocate(directory.path().resolve(RESTORED), directory.wal);
+        }
+
+        @Override
+        public void close() throws IOException {
+            try (data) {
+                walParent.close();
+            }
+        }
+    }
+
+    /** Pins the staging directories, which must exist. The caller must close the result. */
+    public PinnedStaging pinStaging() throws IOException {
+        PinnedPath data = PinnedPath.ofPrivateDirectory(staging().directory);
+        try {
+            PinnedPath walParent = hasSeparateWal() ? PinnedPath.ofPrivateDirectory(wal.resolve(STAGING)) : data;
+            return new PinnedStaging(relocate(data.path(), walParent.path().resolve("wal")), data, walParent);
+        } catch (IOException e) {
+            data.close();
+            throw e;
+        }
+    }
+
+    /** Stages the output of the restore tool. Returns false if it has written no database. */
+    public boolean acceptRestored() throws IOException {
+        Path restored = staging().directory.resolve(RESTORED);
+        if (!exists(MemberFiles.databaseFile(restored))) {
+            return false;
+        }
+        rename(restored.resolve(MEMBER), staging().member());
+        return true;
     }
 
     /** Deletes the staging directories, if any. */
@@ -332,7 +400,7 @@ public final class DataDirectory {
 
     /** Renames durably. An atomic move never falls back to copying. */
     private static void rename(Path source, Path target) throws IOException {
-        Files.move(source, target, StandardCopyOption.ATOMIC_MOVE);
+        SafeFiles.move(source, target, StandardCopyOption.ATOMIC_MOVE);
         AtomicFile.syncParent(target);
         AtomicFile.syncParent(source);
         log.debug("Moved {} to {}", source, target);
@@ -342,20 +410,9 @@ public final class DataDirectory {
     private static void createDirectory(Path path) throws IOException {
         if (!Files.isDirectory(path)) {
             createDirectory(AtomicFile.requireParent(path));
-            Files.createDirectory(
+            SafeFiles.createDirectory(
                     path, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             AtomicFile.syncParent(path);
-        }
-    }
-
-    private static void deleteRecursively(Path root) throws IOException {
-        if (!exists(root)) {
-            return;
-        }
-        try (Stream<Path> paths = Files.walk(root)) {
-            for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(path);
-            }
         }
     }
 
@@ -403,19 +460,18 @@ public final class DataDirectory {
     }
 
     private static long sizeInBytes(Path root) throws IOException {
-        if (!Files.exists(root)) {
-            return 0;
+        if (!Files.isDirectory(root)) {
+            return Files.exists(root) ? SafeFiles.readAttributes(root).size() : 0;
         }
-        try (Stream<Path> paths = Files.walk(root.toRealPath())) {
-            long total = 0;
-            for (Path path : paths.filter(Files::isRegularFile).toList()) {
-                try {
-                    total += Files.size(path);
-                } catch (NoSuchFileException ignored) {
-                    // A running etcd deletes old WAL segments and snapshots.
-                }
+        long total = 0;
+        for (Path entry : SafeFiles.list(root)) {
+            try {
+                BasicFileAttributes attributes = SafeFiles.readAttributes(entry, LinkOption.NOFOLLOW_LINKS);
+                total += attributes.isDirectory() ? sizeInBytes(entry) : attributes.size();
+            } catch (NoSuchFileException ignored) {
+                // A running etcd deletes old WAL segments and snapshots.
             }
-            return total;
         }
+        return total;
     }
 }

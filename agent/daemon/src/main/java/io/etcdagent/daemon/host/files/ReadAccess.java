@@ -2,7 +2,6 @@ package io.etcdagent.daemon.host.files;
 
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFileAttributes;
@@ -61,18 +60,6 @@ public final class ReadAccess {
         } catch (IOException e) {
             return false;
         }
-    }
-
-    /**
-     * Returns the effective user ID of this process, from proc_pid_status(5). The owner of {@code /proc/self} is not
-     * reliable, because it is root for non-dumpable processes.
-     */
-    public static int effectiveUid() throws IOException {
-        return Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1).stream()
-                .filter(line -> line.startsWith("Uid:"))
-                .findFirst()
-                .map(line -> Integer.parseUnsignedInt(line.split("\\s+", -1)[2]))
-                .orElseThrow(() -> new IOException("/proc/self/status has no Uid line"));
     }
 
     private static String describeOwnership(Path path) {

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.AccessDeniedException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -48,7 +48,7 @@ public final class EnvironmentFile {
     public static Map<String, String> read(Path file) throws IOException {
         String content;
         try {
-            content = Files.readString(file);
+            content = SafeFiles.readString(file);
         } catch (CharacterCodingException e) {
             throw new IOException(file + " is not UTF-8", e);
         }

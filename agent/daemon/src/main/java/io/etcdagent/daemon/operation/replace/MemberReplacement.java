@@ -578,7 +578,7 @@ abstract class MemberReplacement extends ResumableOperation {
                 .max()
                 .orElse(0);
         for (int attempt = 1; ; attempt++) {
-            try (StagingEtcd.Instance instance = replacement.stagingEtcd().start(data.staging(), initialCluster)) {
+            try (StagingEtcd.Instance instance = replacement.stagingEtcd().start(data, initialCluster)) {
                 if (awaitReady(instance, expectedBytes)) {
                     instance.requestStop();
                     poller().poll(run.time().after(STAGING_STOP_TIMEOUT), instance::isRunning, running -> !running);

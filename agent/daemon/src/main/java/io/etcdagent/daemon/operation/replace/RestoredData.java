@@ -15,12 +15,15 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.files.DataDirectory.PinnedStaging;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.files.PinnedPath;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalWrites;
 import io.etcdagent.protocol.FileSize;
@@ -30,6 +33,7 @@ import java.net.URI;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -152,7 +156,8 @@ public final class RestoredData {
         List<String> entries = new ArrayList<>();
         for (Path file : files) {
             if (Files.exists(file)) {
-                entries.add(file + " " + Files.size(file) + " " + Files.getLastModifiedTime(file));
+                BasicFileAttributes attributes = SafeFiles.readAttributes(file);
+                entries.add(file + " " + attributes.size() + " " + attributes.lastModifiedTime());
             }
         }
         return entries;
@@ -182,7 +187,7 @@ public final class RestoredData {
             long index = info.consistentIndex().orElse(0);
             return new DataSource(
                     file + " (revision " + info.revision() + ", applied index " + index + ", modified "
-                            + Files.getLastModifiedTime(file).toInstant().truncatedTo(ChronoUnit.SECONDS)
+                            + SafeFiles.readAttributes(file).lastModifiedTime().toInstant().truncatedTo(ChronoUnit.SECONDS)
                             + "; members: " + String.join(", ", names) + ")",
                     info.revision(),
                     index,
@@ -361,26 +366,15 @@ public final class RestoredData {
     long restore(Optional<String> backup, String token, long bump) throws IOException {
         deleteStaged();
         Path file = sourceFile(backup);
-        List<String> argv = restoreCommand();
-        argv.addAll(List.of(
-                file.toString(),
-                // A member's database file has no checksum, and the source has just been verified.
-                "--skip-hash-check=true",
-                "--name=" + requireMember().settings().name().value(),
-                "--initial-cluster=" + initialCluster(),
-                "--initial-cluster-token=" + token,
-                "--initial-advertise-peer-urls="
-                        + requireMember().peerUrls().stream().map(URI::toString).collect(Collectors.joining(",")),
-                "--data-dir=" + data().staging().path(),
-                "--wal-dir=" + data().staging().walPath()));
-        if (canBumpRevision()) {
-            // A client that resumes a watch then gets an error and resynchronizes instead of missing events.
-            argv.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
+        DataDirectory data = data();
+        data.createStaging();
+        Command.Result result;
+        try (PinnedPath source = PinnedPath.of(file);
+                PinnedStaging staging = data.pinStaging()) {
+            result = runTool(restoreCommand(source.path(), staging.restoreTarget(), token, bump), RESTORE_TIMEOUT);
         }
-        Path database = MemberFiles.databaseFile(data().staging().path());
-        Command.Result result = runTool(argv, RESTORE_TIMEOUT);
         // Moving the old data aside is irreversible, so verify that the new data exists.
-        if (!result.succeeded() || !Files.exists(database)) {
+        if (!result.succeeded() || !data.acceptRestored()) {
             throw new IOException("Cannot restore " + file + ": "
                     + result.stderr()
                             .lines()
@@ -389,10 +383,30 @@ public final class RestoredData {
                             .orElse("exit status " + result.exitStatus()));
         }
         try {
-            return MvccStore.read(database, MvccStore::info).value().revision();
+            return MvccStore.read(MemberFiles.databaseFile(data.staging().path()), MvccStore::info).value().revision();
         } catch (CorruptionException e) {
             throw new IOException("Cannot read the data restored from " + file + ": " + e.getMessage(), e);
         }
+    }
+
+    private List<String> restoreCommand(Path source, DataDirectory target, String token, long bump) throws IOException {
+        List<String> argv = restoreCommand();
+        argv.addAll(List.of(
+                source.toString(),
+                // A member's database file has no checksum, and the source has just been verified.
+                "--skip-hash-check=true",
+                "--name=" + requireMember().settings().name().value(),
+                "--initial-cluster=" + initialCluster(),
+                "--initial-cluster-token=" + token,
+                "--initial-advertise-peer-urls="
+                        + requireMember().peerUrls().stream().map(URI::toString).collect(Collectors.joining(",")),
+                "--data-dir=" + target.path(),
+                "--wal-dir=" + target.walPath()));
+        if (canBumpRevision()) {
+            // A client that resumes a watch then gets an error and resynchronizes instead of missing events.
+            argv.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
+        }
+        return argv;
     }
 
     /** Returns the ID of the cluster that {@link #restore} has created. */

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.files.DataDirectory.PinnedStaging;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.systemd.LineTail;
@@ -161,12 +162,12 @@ public final class StagingEtcd {
     }
 
     /**
-     * Starts etcd on the staging directory, which must exist. The caller must close the result.
+     * Starts etcd on the staging directory of the data, which must exist. The caller must close the result.
      *
      * @param initialCluster all members as {@code name=url,…}, including the local one
      * @throws IOException if {@link #check} would fail or the process cannot be started
      */
-    Instance start(DataDirectory staging, String initialCluster) throws IOException {
+    Instance start(DataDirectory data, String initialCluster) throws IOException {
         NextStart nextStart;
         try {
             nextStart = reader.read();
@@ -177,15 +178,27 @@ public final class StagingEtcd {
             throw new IOException(
                     "the unit or its settings have changed since the operation began (see etcd-agent --check-config)");
         }
+        PinnedStaging pinned = data.pinStaging();
+        try {
+            return start(supported.program(), nextStart.settings(), pinned, initialCluster);
+        } catch (IOException e) {
+            pinned.close();
+            throw e;
+        }
+    }
+
+    private Instance start(Path program, EtcdSettings unit, PinnedStaging pinned, String initialCluster)
+            throws IOException {
+        DataDirectory staging = pinned.directory();
         Path logFile = staging.path().resolve("etcd.log");
-        List<String> argv = List.of(supported.program().toString(), "--data-dir=" + staging.path());
+        List<String> argv = List.of(program.toString(), "--data-dir=" + staging.path());
         Map<String, String> environment = new HashMap<>();
-        settings(nextStart.settings(), staging, initialCluster)
+        settings(unit, staging, initialCluster)
                 .forEach((flag, value) -> environment.put(EtcdSettings.variable(flag), value));
         Files.write(logFile, new byte[0]);
         InputStream output = Files.newInputStream(logFile);
         try {
-            return new Instance(launcher.start(argv, environment, staging.path(), logFile), output);
+            return new Instance(launcher.start(argv, environment, staging.path(), logFile), output, pinned);
         } catch (IOException e) {
             output.close();
             throw e;
@@ -221,12 +234,14 @@ public final class StagingEtcd {
 
         private final Process process;
         private final InputStream output;
+        private final PinnedStaging staging;
         private final LineTail tail;
         private boolean ready;
 
-        private Instance(Process process, InputStream output) {
+        private Instance(Process process, InputStream output, PinnedStaging staging) {
             this.process = process;
             this.output = output;
+            this.staging = staging;
             this.tail = new LineTail(MAX_LOG_LINES, line -> {
                 ready |= EtcdOutput.isReadyMessage(line);
                 return true;
@@ -261,7 +276,7 @@ public final class StagingEtcd {
          */
         @Override
         public void close() throws IOException {
-            try (output) {
+            try (staging; output) {
                 if (!process.destroyForcibly().waitFor(KILL_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
                     throw new IOException("the staging etcd (PID " + process.pid() + ") did not exit");
                 }

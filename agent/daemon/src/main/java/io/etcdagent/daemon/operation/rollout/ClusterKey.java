@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.rollout;
 
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.io.IOException;
@@ -90,7 +91,7 @@ public final class ClusterKey {
                 throw unusableKey(file + " is accessible to other users (mode "
                         + PosixFilePermissions.toString(attributes.permissions()) + ") and must be replaced.");
             }
-            try (InputStream input = Files.newInputStream(file)) {
+            try (InputStream input = SafeFiles.newInputStream(file)) {
                 String secret = new String(input.readNBytes(MAX_BYTES), StandardCharsets.ISO_8859_1).strip();
                 if (secret.length() < MIN_BYTES) {
                     throw unusableKey(file + " is shorter than " + MIN_BYTES + " bytes.");

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.api.http;
 
 import io.etcdagent.daemon.api.FakeAgentApi;
-import io.etcdagent.daemon.host.files.ReadAccess;
+import io.etcdagent.datadir.files.CurrentUser;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
@@ -51,7 +51,7 @@ public final class UnixListenerFixture implements AutoCloseable {
 
     /** Returns the UID that the server sees for test clients. */
     public static int currentUid() throws IOException {
-        return ReadAccess.effectiveUid();
+        return CurrentUser.effectiveUid();
     }
 
     public static UnixListenerFixture withDefaults() throws IOException {

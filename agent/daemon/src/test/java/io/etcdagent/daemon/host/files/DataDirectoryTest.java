@@ -4,9 +4,14 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import io.etcdagent.datadir.files.CurrentUser;
+import io.etcdagent.datadir.files.UntrustedLinkException;
+import io.etcdagent.testkit.Commands;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -23,6 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class DataDirectoryTest {
 
     private static final String SUFFIX = "removed-1";
+    private static final int NOBODY = 65534;
 
     @TempDir
     private Path root;
@@ -199,6 +205,86 @@ class DataDirectoryTest {
         Files.createSymbolicLink(inhibitor.resolve("link"), root.resolve("secret"));
 
         assertFalse(withDefaultWal().startBlockReason().orElseThrow().contains("secret"));
+    }
+
+    @Test
+    void inhibitor_isLink_targetIsNeitherQuotedNorChanged() throws IOException {
+        write(root.resolve("private/key"), "secret");
+        Files.createSymbolicLink(withDefaultWal().inhibitorPath(), root.resolve("private"));
+
+        assertEquals(Optional.empty(), withDefaultWal().startBlockReason());
+        assertFalse(withDefaultWal().isStartBlockedBy("key"));
+        withDefaultWal().blockStart("test", "A test.");
+        assertEquals(Optional.of("A test."), withDefaultWal().startBlockReason());
+        withDefaultWal().unblockStart();
+
+        assertEquals(Map.of("private/key", "secret", "etcd/default/member/snap/db", "old"), files());
+    }
+
+    /** The other user could otherwise make the staging etcd, which runs as root, write anywhere. */
+    @Test
+    void pinStaging_directoriesReplacedByLinks_keepsItsOwn() throws IOException {
+        assumeTrue(CurrentUser.isRoot(), "only root pins paths");
+        Path target = Files.createDirectory(root.resolve("private"));
+        DataDirectory directory = withSeparateWal();
+        directory.createStaging();
+        Files.setAttribute(data, "unix:uid", NOBODY);
+        Files.setAttribute(wal, "unix:uid", NOBODY);
+
+        try (DataDirectory.PinnedStaging staging = directory.pinStaging()) {
+            for (Path parent : List.of(data, wal)) {
+                Files.move(parent.resolve("staged-by-etcd-agent"), parent.resolve("moved"));
+                Files.createSymbolicLink(parent.resolve("staged-by-etcd-agent"), target);
+            }
+            Commands.run(List.of(
+                    "touch", staging.directory().path() + "/file", staging.directory().walPath().toString()));
+        }
+
+        assertEquals(
+                Map.of("etcd/default/member/snap/db", "old", "etcd/default/moved/file", "", "log/wal/moved/wal", ""),
+                files());
+        assertThrows(IOException.class, directory::pinStaging);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"etcd", "etcd/default", "etcd/default/member/snap", "etcd/default/member/snap/db", "log/wal"})
+    void checkReplaceable_linkOfAnotherUser_isRefused(String name) throws IOException {
+        assumeTrue(CurrentUser.isRoot(), "changing an owner requires root");
+        write(wal.resolve("0-0.wal"), "old");
+        Path link = root.resolve(name);
+        Files.createSymbolicLink(link, Files.move(link, root.resolve("private")));
+        Files.setAttribute(link, "unix:uid", NOBODY, LinkOption.NOFOLLOW_LINKS);
+        Files.setAttribute(link.getParent(), "unix:uid", NOBODY);
+
+        IOException error = assertThrows(UntrustedLinkException.class, withSeparateWal()::checkReplaceable);
+
+        assertTrue(error.getMessage().startsWith(link + " is a symbolic link"), error.getMessage());
+    }
+
+    @Test
+    void installStaged_rootHasLinkedBothDirectories_replacesData() throws IOException {
+        assumeTrue(CurrentUser.isRoot(), "changing an owner requires root");
+        write(wal.resolve("0-0.wal"), "old");
+        for (Path link : List.of(data, wal)) {
+            Path volume = Files.move(link, root.resolve(link.getFileName() + "-volume"));
+            Files.createSymbolicLink(link, volume);
+            Files.setAttribute(volume, "unix:uid", NOBODY);
+            Files.setAttribute(link.getParent(), "unix:uid", NOBODY);
+        }
+
+        withSeparateWal().checkReplaceable();
+        stage(withSeparateWal());
+        withSeparateWal().installStaged(SUFFIX);
+        withSeparateWal().deleteStaging();
+
+        assertEquals(
+                Map.of(
+                        "default-volume/member/snap/db", "new",
+                        "default-volume/member.removed-1/snap/db", "old",
+                        "wal-volume/0-0.wal", "new 0",
+                        "wal-volume/1-5.wal", "new 1",
+                        "wal-volume/removed-1/0-0.wal", "old"),
+                files());
     }
 
     @Test

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.host.systemd;
 
-import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.systemd.DetachedProcesses.ProcessRef;
+import io.etcdagent.datadir.files.CurrentUser;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.charset.StandardCharsets;
@@ -31,7 +31,7 @@ public final class ChildProcessHooks implements Hooks {
     public ChildProcessHooks(Path directory, Path stateDirectory) throws UnitException {
         try {
             Path state = Files.createDirectories(stateDirectory).toRealPath();
-            int uid = ReadAccess.effectiveUid();
+            int uid = CurrentUser.effectiveUid();
             this.hookDirectory = new HookDirectory(directory.toAbsolutePath(), uid == 0 ? Set.of(0) : Set.of(0, uid));
             this.processes = new DetachedProcesses("the hook", "AGENT_HOOK_STATE_DIR", state);
             this.output = state.resolve("hook.output");

@@ -23,11 +23,14 @@ import java.net.ConnectException;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks the staging etcd and the start inhibitor against a real etcd. */
 final class StagingEtcdIT {
@@ -38,8 +41,9 @@ final class StagingEtcdIT {
     Path directory;
 
     /** The settings alone would bootstrap a separate cluster, because the configuration file lists no peers. */
-    @Test
-    void start_configFile_letsMemberJoinWithUnchangedSettings() throws Exception {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void start_configFile_letsMemberJoinWithUnchangedSettings(boolean othersCanWrite) throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1)) {
             EtcdProcess leader = cluster.member(0);
             EtcdProcess joiner = cluster.addMember();
@@ -61,10 +65,13 @@ final class StagingEtcdIT {
             String learnerId =
                     etcdctl.addLearner(joiner.name(), joiner.peerUrl().toString(), TIMEOUT);
             data.blockStart("test", "A test is running.");
+            if (othersCanWrite) {
+                Files.setPosixFilePermissions(data.path(), PosixFilePermissions.fromString("rwxrwxrwx"));
+            }
             data.createStaging();
 
             try (StagingEtcd.Instance instance = staging.start(
-                    data.staging(),
+                    data,
                     leader.name() + "=" + leader.peerUrl() + "," + joiner.name() + "=" + joiner.peerUrl())) {
                 Await.until("the staging etcd is ready", TIMEOUT, instance::isReady);
                 assertThrows(

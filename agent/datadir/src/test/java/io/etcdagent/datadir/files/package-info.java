@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.datadir.files;
+
+import org.jspecify.annotations.NullMarked;
