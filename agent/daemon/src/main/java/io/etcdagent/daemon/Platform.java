@@ -18,6 +18,7 @@ import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
+import io.etcdagent.daemon.etcd.settings.EtcdProcesses;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.files.StateDirectory;
 import io.etcdagent.daemon.host.systemd.DefinitionCache;
@@ -151,7 +152,7 @@ public class Platform {
         return config.deployment()
                 .unit()
                 .<EtcdUnit>map(unit -> new SystemdUnit(unit, RESCUE_TIMER))
-                .orElseGet(() -> new UnmanagedUnit(discovery()::findProcess));
+                .orElseGet(() -> new UnmanagedUnit(new EtcdProcesses(PROC)::find));
     }
 
     /** Tries what the agent needs to do: to control etcd's unit, and to read its own keys. */

@@ -13,7 +13,6 @@ import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryStream;
@@ -21,7 +20,6 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -72,53 +70,14 @@ public final class EtcdDiscovery {
         return deployment.unit().map(unit -> discover(unit, deployment)).orElseGet(this::discoverProcess);
     }
 
-    /**
-     * Returns the etcd processes in this host's network, those of root first. Pods may run other etcds, but they have
-     * their own network.
-     */
-    private List<Long> listProcesses() {
-        try (Stream<Path> entries = Files.list(proc)) {
-            return entries.map(entry -> String.valueOf(entry.getFileName()))
-                    .filter(name -> name.matches("\\d+"))
-                    .map(Long::valueOf)
-                    .filter(this::isEtcdInHostNetwork)
-                    .sorted(Comparator.comparing(pid -> !isOwnedByRoot(pid)))
-                    .toList();
-        } catch (IOException | UncheckedIOException e) {
-            return List.of();
-        }
-    }
-
-    private boolean isEtcdInHostNetwork(long pid) {
-        try {
-            return Files.readString(proc.resolve(pid + "/comm")).equals("etcd\n")
-                    && Files.readSymbolicLink(proc.resolve(pid + "/ns/net"))
-                            .equals(Files.readSymbolicLink(proc.resolve("self/ns/net")));
-        } catch (IOException e) {
-            return false;
-        }
-    }
-
-    private boolean isOwnedByRoot(long pid) {
-        try {
-            // The directory has the effective user of the process. Its files are root's if that is not dumpable.
-            return Files.getAttribute(proc.resolve(Long.toString(pid)), "unix:uid")
-                    .equals(0);
-        } catch (IOException e) {
-            return false;
-        }
-    }
-
-    /** Returns the process of an etcd without a unit, or 0 if there is none. */
-    public long findProcess() {
-        return listProcesses().stream().findFirst().orElse(0L);
-    }
-
     /** Any user can start a process named etcd, and its settings name files that the agent reads as root. */
     private DiscoveryResult discoverProcess() {
-        List<Long> pids = listProcesses().stream().filter(this::isOwnedByRoot).toList();
+        EtcdProcesses processes = new EtcdProcesses(proc);
+        List<Long> pids = processes.listOfRoot();
+        // The second check covers a process that has exited since the first, and whose PID has been reused.
         Optional<EtcdCommand> command = pids.size() == 1
                 ? readRunningCommand(pids.get(0), "etcd", Map.of(), new ArrayList<>())
+                        .filter(process -> processes.listOfRoot().equals(pids))
                 : Optional.empty();
         return command.map(process ->
                         evaluate("etcd", process, command, Path.of("/"), Optional.of("root"), new ArrayList<>()))

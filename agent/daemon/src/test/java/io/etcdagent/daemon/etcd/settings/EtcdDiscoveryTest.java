@@ -289,30 +289,6 @@ class EtcdDiscoveryTest {
     }
 
     @Test
-    void findProcess_ignoresOtherProgramsAndNetworks() throws IOException {
-        EtcdDiscovery discovery = discovery(directory.resolve("proc"));
-        addProcess("self", "etcd-agent", "net:[1]");
-        addProcess("41", "etcd", "net:[2]");
-        addProcess("42", "etcdctl", "net:[1]");
-        assertEquals(0, discovery.findProcess());
-
-        addProcess("43", "etcd", "net:[1]");
-        assertEquals(43, discovery.findProcess());
-
-        addProcess("44", "etcd", "net:[1]");
-        assertEquals(
-                Optional.empty(),
-                discovery.discover(new Deployment(Optional.empty(), List.of())).member());
-    }
-
-    private void addProcess(String pid, String name, String network) throws IOException {
-        writeFile("proc/" + pid + "/comm", name + "\n");
-        writeFile("proc/" + pid + "/cmdline", name + "\0");
-        Files.createSymbolicLink(
-                Files.createDirectory(directory.resolve("proc/" + pid + "/ns")).resolve("net"), Path.of(network));
-    }
-
-    @Test
     void discover_runningProcess_takesPrecedence() throws Exception {
         writeUnit("/usr/bin/etcd", 42, "");
         Path settings = writeFile("default", "ETCD_NAME=later\nETCD_DATA_DIR=/data\nETCD_MAX_WALS=x\n");

@@ -1,0 +1,114 @@
+package io.etcdagent.daemon.etcd.settings;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.nio.LongBuffer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Stream;
+
+/**
+ * Finds the process of an etcd that has no unit. Any user can choose the name, the arguments and the environment of a
+ * process, so only what the kernel has recorded shows who started it.
+ */
+public final class EtcdProcesses {
+
+    /** The real, effective, saved and file system user IDs, as seen from this process's user namespace. */
+    private static final String UIDS_OF_ROOT = "Uid:\t0\t0\t0\t0";
+
+    /** The entry of the auxiliary vector that has the real user ID at the time of execve(2); see getauxval(3). */
+    private static final long AT_UID = 11;
+
+    private final Path proc;
+
+    /**
+     * Creates an instance.
+     *
+     * @param proc the mount point of procfs, normally {@code /proc}
+     */
+    public EtcdProcesses(Path proc) {
+        this.proc = proc;
+    }
+
+    /**
+     * Returns the process to observe, or 0 if there is none. Unless root runs etcd itself, that may be one in a container
+     * that root has started for another user. That user could forge its settings, so only its PID is used.
+     */
+    public long find() {
+        List<Long> pids = list();
+        return Stream.concat(pids.stream().filter(this::isOfRoot), pids.stream().filter(this::isInContainerOfRoot))
+                .findFirst()
+                .orElse(0L);
+    }
+
+    /** Returns the processes whose settings can be trusted: root has started them, and they still are root's. */
+    List<Long> listOfRoot() {
+        return list().stream().filter(this::isOfRoot).toList();
+    }
+
+    /** Returns the processes named etcd in this host's network. Pods may run other etcds, but in their own network. */
+    private List<Long> list() {
+        try (Stream<Path> entries = Files.list(proc)) {
+            return entries.map(entry -> String.valueOf(entry.getFileName()))
+                    .filter(name -> name.matches("\\d+"))
+                    .map(Long::valueOf)
+                    .filter(this::isEtcdInHostNetwork)
+                    .toList();
+        } catch (IOException | UncheckedIOException e) {
+            return List.of();
+        }
+    }
+
+    private boolean isEtcdInHostNetwork(long pid) {
+        try {
+            return Files.readString(proc.resolve(pid + "/comm")).equals("etcd\n") && sharesNamespace(pid, "net");
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    /**
+     * Both conditions are needed. A setuid program can take all of root's user IDs, and a process that is root in its own
+     * user namespace was executed with the ID 0.
+     */
+    private boolean isOfRoot(long pid) {
+        try {
+            return Files.readAllLines(proc.resolve(pid + "/status"), StandardCharsets.ISO_8859_1)
+                            .contains(UIDS_OF_ROOT)
+                    && wasExecutedByRoot(pid);
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    /** The vector consists of pairs of a type and a value. That of a 32-bit program, which etcd is not, has no match. */
+    private boolean wasExecutedByRoot(long pid) throws IOException {
+        LongBuffer vector = ByteBuffer.wrap(Files.readAllBytes(proc.resolve(pid + "/auxv")))
+                .order(ByteOrder.nativeOrder())
+                .asLongBuffer();
+        for (int i = 0; i + 1 < vector.limit(); i += 2) {
+            if (vector.get(i) == AT_UID) {
+                return vector.get(i + 1) == 0;
+            }
+        }
+        return false;
+    }
+
+    /** Other users can create a PID namespace only together with a user namespace (pid_namespaces(7)). */
+    private boolean isInContainerOfRoot(long pid) {
+        try {
+            return sharesNamespace(pid, "user") && !sharesNamespace(pid, "pid");
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    private boolean sharesNamespace(long pid, String type) throws IOException {
+        return Files.readSymbolicLink(proc.resolve(pid + "/ns/" + type))
+                .equals(Files.readSymbolicLink(proc.resolve("self/ns/" + type)));
+    }
+}

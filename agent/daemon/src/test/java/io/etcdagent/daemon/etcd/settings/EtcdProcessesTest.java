@@ -1,0 +1,159 @@
+package io.etcdagent.daemon.etcd.settings;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import io.etcdagent.datadir.files.CurrentUser;
+import io.etcdagent.testkit.Await;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Uses real processes of perl under the name etcd. A directory of links to them hides the machine's other processes. */
+final class EtcdProcessesTest {
+
+    private static final String AS_NOBODY = "setpriv --reuid 65534 --regid 65534 --clear-groups ";
+    private static final String IN_CONTAINER = "unshare --pid --fork ";
+
+    @TempDir
+    private Path directory;
+
+    private final List<Process> started = new ArrayList<>();
+
+    @BeforeEach
+    void prepare() throws IOException {
+        assumeTrue(CurrentUser.isRoot(), "switching users requires root");
+        Files.setAttribute(directory, "unix:mode", 0755);
+        Files.createSymbolicLink(Files.createDirectory(proc()).resolve("self"), Path.of("/proc/self"));
+        Files.createSymbolicLink(directory.resolve("etcd"), Path.of("/usr/bin/perl"));
+        Path setuid = Files.createDirectory(directory.resolve("setuid"));
+        Files.setAttribute(setuid, "unix:mode", 0755);
+        Files.setAttribute(Files.copy(Path.of("/usr/bin/perl"), setuid.resolve("etcd")), "unix:mode", 04755);
+    }
+
+    @AfterEach
+    void stopProcesses() {
+        for (Process process : started) {
+            process.descendants().forEach(ProcessHandle::destroyForcibly);
+            process.destroyForcibly();
+        }
+    }
+
+    private Path proc() {
+        return directory.resolve("proc");
+    }
+
+    /** Starts perl, lets it run the statement, and returns its PID. */
+    private long start(String command, String statement) throws IOException {
+        List<String> argv = new ArrayList<>(List.of(command.split(" ", -1)));
+        Path script = Files.writeString(
+                directory.resolve(started.size() + ".pl"), statement + "; $| = 1; print 'r'; sleep 60");
+        Files.setAttribute(script, "unix:mode", 0644);
+        argv.add(script.toString());
+        ProcessBuilder builder = new ProcessBuilder(argv).directory(directory.toFile());
+        builder.environment().put("ETCD_NAME", "process-" + started.size());
+        Process process = builder.start();
+        started.add(process);
+        Await.until(
+                "perl is ready or has failed",
+                Duration.ofSeconds(30),
+                () -> process.getInputStream().available() > 0 || !process.isAlive());
+        assumeTrue(process.isAlive(), "this machine does not permit: " + command);
+        long pid = Stream.concat(process.descendants(), Stream.of(process.toHandle()))
+                .findFirst()
+                .orElseThrow()
+                .pid();
+        Files.createSymbolicLink(proc().resolve(Long.toString(pid)), Path.of("/proc/" + pid));
+        return pid;
+    }
+
+    private Optional<String> discoverName() {
+        return new EtcdDiscovery(
+                        unit -> {
+                            throw new AssertionError("there is no unit");
+                        },
+                        proc(),
+                        Map.of())
+                .discover(new Deployment(Optional.empty(), List.of()))
+                .member()
+                .map(member -> member.settings().name().value());
+    }
+
+    private void assertIgnored() throws IOException {
+        assertEquals(0, new EtcdProcesses(proc()).find());
+        assertEquals(Optional.empty(), discoverName());
+
+        long genuine = start("./etcd", "");
+        assertEquals(genuine, new EtcdProcesses(proc()).find());
+        assertEquals(Optional.of("process-1"), discoverName());
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                AS_NOBODY + "./etcd",
+                AS_NOBODY + "setuid/etcd",
+                AS_NOBODY + "unshare --map-root-user ./etcd",
+                AS_NOBODY + "unshare --map-root-user --pid --fork ./etcd",
+                "unshare --net ./etcd",
+                "perl"
+            })
+    void find_otherUserNetworkOrProgram_isIgnored(String command) throws IOException {
+        start(command, "");
+        assertIgnored();
+    }
+
+    @Test
+    void find_setuidProgramHasTakenAllUserIds_isIgnored() throws IOException {
+        start(AS_NOBODY + "setuid/etcd", "use POSIX; setuid(0) or die");
+        assertIgnored();
+    }
+
+    @Test
+    void find_processHasGivenUpRoot_isIgnored() throws IOException {
+        start("./etcd", "use POSIX; setuid(65534) or die");
+        assertIgnored();
+    }
+
+    @Test
+    void find_forgedName_isIgnored() throws IOException {
+        start(AS_NOBODY + "perl", "$0 = 'etcd'");
+        assertIgnored();
+    }
+
+    @Test
+    void discover_containerOfRoot_takesItsSettings() throws IOException {
+        long pid = start(IN_CONTAINER + "./etcd", "");
+
+        assertEquals(pid, new EtcdProcesses(proc()).find());
+        assertEquals(Optional.of("process-0"), discoverName());
+    }
+
+    @Test
+    void discover_containerThatRootStartedForAnotherUser_takesOnlyItsPid() throws IOException {
+        long pid = start(IN_CONTAINER + AS_NOBODY + "./etcd", "");
+
+        assertEquals(pid, new EtcdProcesses(proc()).find());
+        assertEquals(Optional.empty(), discoverName());
+    }
+
+    @Test
+    void discover_twoProcessesOfRoot_takesNoSettings() throws IOException {
+        start("./etcd", "");
+        start("./etcd", "");
+
+        assertEquals(Optional.empty(), discoverName());
+    }
+}
