@@ -129,6 +129,88 @@ scenario_snapshot_cannot_be_redirected() {
         assert as_root sh -c 'cd /var/lib/etcd && rm -f stop link snapshots snapshot.db /srv/snapshots'
 }
 
+# Like "docker run --user": the unit is root's, and so is the agent, but etcd and its directories are not.
+scenario_root_agent_follows_no_links() {
+    local data=/var/lib/etcd/default failed=0
+    expected_down=(host1)
+    assert as_root install -d -m 0700 /srv/private /srv/private/.touch && assert as_etcd mkdir /var/lib/etcd/backups &&
+        write_root_file /srv/private/.touch/key 0600 "$secret" && write_root_file /srv/private/victim 0600 "$secret" &&
+        assert add_drop_in host1 etcd.service '[Service]' User=root ExecStart= \
+            'ExecStart=/usr/bin/setpriv --reuid etcd --regid etcd --clear-groups /usr/bin/etcd' &&
+        assert adapt_agent_with Environment=ETCD_AGENT_BACKUP_DIR=/var/lib/etcd/backups || return 1
+
+    # The start inhibitor, whose reason the preflight quotes.
+    assert as_etcd ln -s /srv/private/.touch "$data/.touch" && assert preflight_names_link "$data/.touch" || failed=1
+    assert as_etcd rm "$data/.touch" || return 1
+
+    # A file that the agent writes.
+    assert as_etcd ln -s /srv/private/victim /var/lib/etcd/backups/rehearsal.new && assert as_etcd rm -f /var/lib/etcd/backups/rehearsal &&
+        assert exits_with 0 ctl host1 backup now && assert as_root grep -qx "$secret" /srv/private/victim || failed=1
+
+    # The database, which root reads.
+    assert as_root cp "$data/member/snap/db" /srv/private/db && assert as_etcd ln -s /srv/private/db /var/lib/etcd/db &&
+        assert exits_with_error ctl host1 db check --file /var/lib/etcd/db && assert output_contains 'is a symbolic link' || failed=1
+
+    # The data directory itself. Only root may link it to another volume.
+    assert as_root systemctl stop etcd && assert as_root mv "$data" /srv/volume && assert as_etcd ln -s /srv/private "$data" &&
+        assert preflight_names_link "$data" || failed=1
+    assert as_root ln -sfn /srv/volume "$data" && assert exits_with 0 ctl host1 start --settle 0 &&
+        assert exits_with 0 ctl host1 restart --allow-outage --dry-run && assert output_lacks 'symbolic link' || failed=1
+
+    assert as_root sh -c 'systemctl stop etcd && rm -r "$1" /srv/private /var/lib/etcd/db /var/lib/etcd/backups && mv /srv/volume "$1"' sh "$data" &&
+        assert as_root sh -c 'systemctl stop etcd-agent && chown -R etcd: /var/lib/etcd-agent' &&
+        remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd && assert adapt_agent_with &&
+        assert await 60 has_more_client_writes_than $(($(count_client_writes) + 20)) && [ "$failed" = 0 ]
+}
+
+# adapt_agent_with [LINE…]: restarts the agent as the current user of etcd's unit, with these [Service] lines.
+adapt_agent_with() { on_host_quietly host1 /usr/lib/etcd-agent/etcd-agent-adapt && restart_agent_with host1 "$@" && await_idle_cluster; }
+
+# exits_with_error COMMAND…: stores the output in $output.
+exits_with_error() { ! output=$("$@" 2>&1); }
+
+# preflight_names_link PATH
+preflight_names_link() {
+    output=$(ctl host1 restart --allow-outage --dry-run 2>&1; as_root etcd-agent --check-config 2>&1)
+    output_lacks "$secret" && output_contains "$1" && output_contains 'symbolic link'
+}
+
+# Without a unit, the agent looks for etcd's process. A copy of perl stands in for other programs.
+scenario_other_users_cannot_pose_as_etcd() {
+    local failed=0
+    assert as_root sh -c 'mkdir /srv/impostors && cd /srv/impostors && mkdir su setuid plain && ln -s /usr/bin/su su/etcd &&
+        install -m 4755 /usr/bin/perl setuid/program && ln -s program setuid/etcd && cp /usr/bin/perl plain/etcd &&
+        echo ETCD_AGENT_UNIT=none >>/etc/default/etcd-agent' || return 1
+    write_root_file /srv/impostors/wait.pl 0644 'use POSIX; $< = 0; setuid(0); sleep 100'
+
+    # su waits for a password. The next program takes all of root's user IDs, as sudo does.
+    assert impostor_is_ignored '[1-9][0-9]*\s0\s0' 'sleep 100 | su/etcd' || failed=1
+    assert impostor_is_ignored '0\s0\s0' 'setuid/etcd wait.pl' || failed=1
+    assert impostor_is_ignored '65534\s65534\s65534' 'plain/etcd wait.pl' || failed=1
+
+    # A container that root has started is found, even beside an impostor.
+    assert start_stand_in impostor nobody '0\s0\s0' 'setuid/etcd wait.pl' &&
+        assert start_stand_in container root '0\s0\s0' 'unshare --pid --mount --fork plain/etcd wait.pl' &&
+        assert read_discovered_settings && assert output_contains /data-of-container || failed=1
+    assert as_root sh -c 'systemctl stop impostor container && rm -r /srv/impostors && sed -i "\$d" /etc/default/etcd-agent' && [ "$failed" = 0 ]
+}
+
+# impostor_is_ignored UIDS COMMAND
+impostor_is_ignored() {
+    local status=0
+    start_stand_in impostor nobody "$@" && read_discovered_settings && output_lacks /data-of-impostor && output_contains 'root runs 0' || status=1
+    as_root systemctl stop impostor && return "$status"
+}
+
+# start_stand_in UNIT USER UIDS COMMAND: returns once a process named etcd has the real, effective and saved user IDs.
+start_stand_in() {
+    as_root systemd-run -q --collect -u "$1" -p "User=$2" -p WorkingDirectory=/srv/impostors -p KillSignal=SIGKILL -E "ETCD_DATA_DIR=/data-of-$1" sh -c "$4" &&
+        assert await 10 as_root sh -c 'for pid in $(cat "/sys/fs/cgroup/system.slice/$1.service/cgroup.procs"); do
+            grep -qx etcd "/proc/$pid/comm" && grep -q "^Uid:\s$2" "/proc/$pid/status" && exit; done; exit 1' sh "$1" "$3"
+}
+
+read_discovered_settings() { output=$(as_root etcd-agent --check-config 2>&1); [ -n "$output" ]; }
+
 scenario_hook_units_check_owner() {
     local type directory
     for type in hook backup; do

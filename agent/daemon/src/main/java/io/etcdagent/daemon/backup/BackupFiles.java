@@ -137,7 +137,8 @@ public class BackupFiles {
     /** Returns the backups in a directory, latest first. */
     public static List<Backup> list(Path directory) throws IOException {
         try {
-            return SafeFiles.list(directory).stream().flatMap(file -> parse(file).stream())
+            return SafeFiles.list(directory).stream()
+                    .flatMap(file -> parse(file).stream())
                     .sorted(Comparator.comparing(Backup::startedAt).reversed())
                     .toList();
         } catch (NoSuchFileException e) {

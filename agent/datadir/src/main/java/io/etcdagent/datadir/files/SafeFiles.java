@@ -23,6 +23,7 @@ import java.nio.file.attribute.FileTime;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Stream;
 
@@ -148,7 +149,7 @@ public final class SafeFiles {
                         .sorted()
                         .toList();
             } catch (UncheckedIOException e) {
-                throw pinned.translate(e.getCause());
+                throw pinned.translate(Objects.requireNonNull(e.getCause()));
             } catch (IOException e) {
                 throw pinned.translate(e);
             }

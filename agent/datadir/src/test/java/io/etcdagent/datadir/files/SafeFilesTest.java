@@ -44,8 +44,8 @@ final class SafeFilesTest {
     void prepare() throws IOException {
         assumeTrue(CurrentUser.isRoot(), "changing an owner requires root");
         data = Files.setAttribute(Files.createDirectory(root.resolve("data")), "unix:uid", NOBODY);
-        secret = Files.writeString(
-                Files.createDirectory(root.resolve("private")).resolve("file"), "secret");
+        secret =
+                Files.writeString(Files.createDirectory(root.resolve("private")).resolve("file"), "secret");
     }
 
     private static Path plantLink(Path link, Path target) throws IOException {

@@ -8,7 +8,6 @@ import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -52,17 +51,13 @@ public final class CachedWalReader {
      */
     public WalSummary read(MemberFiles files, Duration timeout) throws IOException {
         Deadline deadline = Deadline.after(timeout, nanoClock);
-        try {
-            return read(files, () -> {
-                if (deadline.isExpired()) {
-                    throw new IOException("timed out after " + timeout.toSeconds()
-                            + " s. To read the entire WAL: etcd-agentctl wal summary --dir "
-                            + ShellWords.quote(files.wal()));
-                }
-            });
-        } catch (UncheckedIOException e) {
-            throw e.getCause();
-        }
+        return read(files, () -> {
+            if (deadline.isExpired()) {
+                throw new IOException("timed out after " + timeout.toSeconds()
+                        + " s. To read the entire WAL: etcd-agentctl wal summary --dir "
+                        + ShellWords.quote(files.wal()));
+            }
+        });
     }
 
     private synchronized WalSummary read(MemberFiles files, WalSummary.TimeLimit limit) throws IOException {

@@ -62,7 +62,8 @@ final class DataCheck {
 
     List<PreflightFinding> check(NextStart nextStart, ClusterView cluster) {
         try {
-            return Stream.concat(inspect(nextStart, cluster).stream(), checkInhibitorLink(nextStart).stream()).toList();
+            return Stream.concat(inspect(nextStart, cluster).stream(), checkInhibitorLink(nextStart).stream())
+                    .toList();
         } catch (UntrustedLinkException e) {
             return List.of(notChecked(String.valueOf(e.getMessage())));
         } catch (IOException e) {

@@ -34,7 +34,8 @@ public record EtcdLogin(String user, Path passwordFile) {
                 throw new IOException(passwordFile + ": the password of etcd user " + user
                         + " must not be world-readable. Run 'chmod o-rwx " + ShellWords.quote(passwordFile) + "'");
             }
-            String password = SafeFiles.readString(passwordFile).lines().findFirst().orElse("");
+            String password =
+                    SafeFiles.readString(passwordFile).lines().findFirst().orElse("");
             if (password.isEmpty()) {
                 throw new IOException(
                         passwordFile + ": the first line is empty (expected the password of etcd user " + user + ")");

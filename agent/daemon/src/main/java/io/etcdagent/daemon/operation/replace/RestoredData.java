@@ -187,7 +187,10 @@ public final class RestoredData {
             long index = info.consistentIndex().orElse(0);
             return new DataSource(
                     file + " (revision " + info.revision() + ", applied index " + index + ", modified "
-                            + SafeFiles.readAttributes(file).lastModifiedTime().toInstant().truncatedTo(ChronoUnit.SECONDS)
+                            + SafeFiles.readAttributes(file)
+                                    .lastModifiedTime()
+                                    .toInstant()
+                                    .truncatedTo(ChronoUnit.SECONDS)
                             + "; members: " + String.join(", ", names) + ")",
                     info.revision(),
                     index,
@@ -383,7 +386,9 @@ public final class RestoredData {
                             .orElse("exit status " + result.exitStatus()));
         }
         try {
-            return MvccStore.read(MemberFiles.databaseFile(data.staging().path()), MvccStore::info).value().revision();
+            return MvccStore.read(MemberFiles.databaseFile(data.staging().path()), MvccStore::info)
+                    .value()
+                    .revision();
         } catch (CorruptionException e) {
             throw new IOException("Cannot read the data restored from " + file + ": " + e.getMessage(), e);
         }

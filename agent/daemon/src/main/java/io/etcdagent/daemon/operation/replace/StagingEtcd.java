@@ -276,7 +276,8 @@ public final class StagingEtcd {
          */
         @Override
         public void close() throws IOException {
-            try (staging; output) {
+            try (staging;
+                    output) {
                 if (!process.destroyForcibly().waitFor(KILL_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
                     throw new IOException("the staging etcd (PID " + process.pid() + ") did not exit");
                 }

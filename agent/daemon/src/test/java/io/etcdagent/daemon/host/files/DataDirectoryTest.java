@@ -237,7 +237,9 @@ class DataDirectoryTest {
                 Files.createSymbolicLink(parent.resolve("staged-by-etcd-agent"), target);
             }
             Commands.run(List.of(
-                    "touch", staging.directory().path() + "/file", staging.directory().walPath().toString()));
+                    "touch",
+                    staging.directory().path() + "/file",
+                    staging.directory().walPath().toString()));
         }
 
         assertEquals(
@@ -247,7 +249,8 @@ class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"etcd", "etcd/default", "etcd/default/member/snap", "etcd/default/member/snap/db", "log/wal"})
+    @ValueSource(
+            strings = {"etcd", "etcd/default", "etcd/default/member/snap", "etcd/default/member/snap/db", "log/wal"})
     void checkReplaceable_linkOfAnotherUser_isRefused(String name) throws IOException {
         assumeTrue(CurrentUser.isRoot(), "changing an owner requires root");
         write(wal.resolve("0-0.wal"), "old");
@@ -258,7 +261,7 @@ class DataDirectoryTest {
 
         IOException error = assertThrows(UntrustedLinkException.class, withSeparateWal()::checkReplaceable);
 
-        assertTrue(error.getMessage().startsWith(link + " is a symbolic link"), error.getMessage());
+        assertTrue(error.toString().contains(link + " is a symbolic link"), error.toString());
     }
 
     @Test

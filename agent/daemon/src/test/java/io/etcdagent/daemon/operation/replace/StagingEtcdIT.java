@@ -71,8 +71,7 @@ final class StagingEtcdIT {
             data.createStaging();
 
             try (StagingEtcd.Instance instance = staging.start(
-                    data,
-                    leader.name() + "=" + leader.peerUrl() + "," + joiner.name() + "=" + joiner.peerUrl())) {
+                    data, leader.name() + "=" + leader.peerUrl() + "," + joiner.name() + "=" + joiner.peerUrl())) {
                 Await.until("the staging etcd is ready", TIMEOUT, instance::isReady);
                 assertThrows(
                         ConnectException.class,
