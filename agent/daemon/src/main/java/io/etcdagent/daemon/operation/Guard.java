@@ -178,6 +178,7 @@ public final class Guard {
                     // Only a new leader puts the links between the others to use, so they are checked again.
                     transfer = transferLeadership();
                     if (transfer.isEmpty()
+                            || transfer.get().keptAllServing(connections)
                             || othersKeepQuorum(health.refreshOrUnknown().cluster())) {
                         return ruling;
                     }

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
 import java.net.URI;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -16,12 +17,13 @@ import org.slf4j.LoggerFactory;
  * A transfer of the leadership away from a member that is about to stop.
  *
  * @param endpoint the client URL of the target
+ * @param servingEndpoints the client URLs of the voters that served before the transfer
  */
-record LeadershipTransfer(MemberId origin, Member target, URI endpoint) {
+record LeadershipTransfer(MemberId origin, Member target, URI endpoint, List<URI> servingEndpoints) {
 
     private static final Logger log = LoggerFactory.getLogger(LeadershipTransfer.class);
 
-    private static final Duration REVERT_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
     /** Selects the new leader. Returns empty if no other voter serves. */
     static Optional<LeadershipTransfer> plan(ClusterView cluster, MemberId origin) {
@@ -29,7 +31,20 @@ record LeadershipTransfer(MemberId origin, Member target, URI endpoint) {
                 .without(origin)
                 .bestLeader()
                 .map(leader -> new LeadershipTransfer(
-                        origin, leader.member(), leader.endpoint().orElseThrow()));
+                        origin, leader.member(), leader.endpoint().orElseThrow(), cluster.servingEndpoints()));
+    }
+
+    /** Returns whether no voter was cut off. Unlike a health check, it does not wait for those that were down before. */
+    boolean keptAllServing(EtcdConnections connections) {
+        try {
+            for (URI voter : servingEndpoints) {
+                connections.get(voter).linearizableRead(TIMEOUT);
+            }
+            return true;
+        } catch (EtcdException e) {
+            log.info("A voter does not serve after the leadership transfer: {}", e.getMessage());
+            return false;
+        }
     }
 
     /**
@@ -38,7 +53,7 @@ record LeadershipTransfer(MemberId origin, Member target, URI endpoint) {
      */
     void revert(EtcdConnections connections) {
         try {
-            connections.get(endpoint).moveLeader(origin, REVERT_TIMEOUT);
+            connections.get(endpoint).moveLeader(origin, TIMEOUT);
             log.info("Took the leadership back from {}", target.label());
         } catch (EtcdException e) {
             log.warn("Cannot take the leadership back from {}: {}", target.label(), e.getMessage());
