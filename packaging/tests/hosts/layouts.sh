@@ -19,6 +19,36 @@ scenario_recover_with_config_file() {
     select_victim && assert switch_layout config_file && assert recover_from_rollback
 }
 
+scenario_restart_with_generated_environment_file() {
+    local pid
+    select_victim && assert switch_layout generated_environment_file && pid=$(main_pid "$victim" etcd-agent) &&
+        assert exits_with 0 ctl "$victim" restart --settle 0 && assert [ "$(main_pid "$victim" etcd-agent)" = "$pid" ] &&
+        assert stop_and_start_with_new_agent && assert start_refuses_wiped_data && assert switch_layout environment_file
+}
+
+scenario_start_with_generated_config_file() {
+    select_victim && assert switch_layout generated_config_file && assert stop_and_start_with_new_agent &&
+        assert switch_layout environment_file
+}
+
+scenario_rescue_with_settings_from_other_unit() {
+    select_victim && assert switch_layout other_unit &&
+        assert add_drop_in "$victim" etcd-agent-rescue.timer '[Timer]' OnActiveSec= OnActiveSec=12s &&
+        assert restart_until_breakpoint "$victim" hook && assert on_host "$victim" systemctl mask --runtime -q etcd-agent.service &&
+        assert kill_agent "$victim" && assert on_host "$victim" test ! -e /run/etcd-settings/env &&
+        assert exits_with 0 on_host "$victim" etcd-agent --check-start && assert await 40 member_is_healthy "$victim" || return 1
+    clear_breakpoint "$victim"
+    remove_drop_ins "$victim" etcd-agent-rescue.timer etcd.service
+    on_host "$victim" systemctl unmask --runtime -q etcd-agent.service
+    assert on_host "$victim" systemctl start etcd-agent.service && wait_for_background && assert await_idle_cluster &&
+        assert switch_layout environment_file
+}
+
+scenario_start_with_unreadable_environment_file() {
+    select_victim && assert switch_layout unreadable_environment_file && assert stop_and_start_with_new_agent &&
+        assert switch_layout environment_file
+}
+
 scenario_recover_with_authentication() {
     select_victim && assert enable_authentication && assert switch_layout config_file && assert recover_from_rollback &&
         assert exits_with 0 etcdctl_with_long_timeout "$(leader_host)" auth disable
@@ -109,6 +139,22 @@ recover_from_rollback() {
     [ "$(unit_files "$victim")" = "$old_files" ] || fail "the unit's files changed: $(diff <(echo "$old_files") <(unit_files "$victim"))"
 }
 
+# The agent that starts the victim's etcd has never seen it run, and must not have to restart itself.
+stop_and_start_with_new_agent() {
+    local pid
+    assert exits_with 0 ctl "$victim" stop && assert on_host "$victim" systemctl restart etcd-agent || return 1
+    pid=$(main_pid "$victim" etcd-agent)
+    assert exits_with 1 ctl "$victim" diagnose && assert output_lacks wiped && assert output_contains 'etcd-agentctl start' &&
+        assert exits_with 0 ctl "$victim" start --settle 0 && assert await_idle_cluster &&
+        assert [ "$(main_pid "$victim" etcd-agent)" = "$pid" ]
+}
+
+start_refuses_wiped_data() {
+    assert move_while_stopped "$(data_directory)" /var/lib/etcd/moved && assert exits_with 3 ctl "$victim" start &&
+        assert output_contains "no data in $(data_directory)" && assert exits_with 78 on_host "$victim" etcd-agent --check-start &&
+        assert on_host "$victim" mv -T /var/lib/etcd/moved "$(data_directory)"
+}
+
 # Prints the unit with all its drop-ins, and the checksums of its settings files.
 unit_files() { on_host "$1" sh -c 'systemctl cat etcd && find /etc/default/etcd /etc/etcd -type f -exec sha256sum {} + 2>/dev/null'; }
 
@@ -178,6 +224,34 @@ write_config_file_layout() {
         sed -En "s/^peer-$tls/  \1/p" <<<"$options"
     } >"$1/etc/etcd/etcd.conf"
     write_etcd_unit "$1" 'ExecStart=/usr/bin/etcd --config-file /etc/etcd/etcd.conf' Restart=on-failure RestartSec=5
+}
+
+# systemd removes a RuntimeDirectory= when its unit stops, so the next three layouts have their settings only while etcd runs.
+write_generated_environment_file_layout() {
+    cat >"$1/etc/etcd/template"
+    write_etcd_unit "$1" RuntimeDirectory=etcd 'ExecStartPre=/bin/cp /etc/etcd/template /run/etcd/env' EnvironmentFile=-/run/etcd/env \
+        ExecStart=/usr/bin/etcd
+}
+
+write_generated_config_file_layout() {
+    write_config_file_layout "$1"
+    write_etcd_unit "$1" RuntimeDirectory=etcd 'ExecStartPre=/bin/cp /etc/etcd/etcd.conf /run/etcd/etcd.conf' \
+        'ExecStart=/usr/bin/etcd --config-file /run/etcd/etcd.conf'
+}
+
+# Another unit provides the data directory and the TLS files.
+write_other_unit_layout() {
+    awk -v directory="$1/etc/etcd" '{ print >(directory (/_(DIR|FILE)=/ ? "/template" : "/etcd.conf")) }'
+    printf '%s\n' '[Unit]' PartOf=etcd.service '[Service]' Type=oneshot RemainAfterExit=yes RuntimeDirectory=etcd-settings \
+        'ExecStart=/bin/cp /etc/etcd/template /run/etcd-settings/env' >"$1/etc/systemd/system/etcd-settings.service"
+    write_etcd_unit "$1" EnvironmentFile=/etc/etcd/etcd.conf EnvironmentFile=-/run/etcd-settings/env ExecStart=/usr/bin/etcd \
+        '[Unit]' Wants=etcd-settings.service After=etcd-settings.service
+}
+
+# systemd reads the file as root.
+write_unreadable_environment_file_layout() {
+    install -m 0600 /dev/stdin "$1/etc/etcd/etcd.conf"
+    write_etcd_unit "$1" EnvironmentFile=/etc/etcd/etcd.conf ExecStart=/usr/bin/etcd
 }
 
 # A stub of a container runtime, which runs etcd from /opt/image as a child process.
