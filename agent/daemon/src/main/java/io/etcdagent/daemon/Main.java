@@ -4,9 +4,11 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.config.SettingValues;
+import io.etcdagent.daemon.decision.assessment.StartVerdict;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.StartSafety;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.host.files.AtomicFile;
@@ -17,6 +19,7 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.MemberCache;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
@@ -205,11 +208,12 @@ public final class Main {
         }
         OperationStore store = OperationStore.of(
                 new AtomicFile(report.config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
-        List<PreflightFinding> unsafeFindings =
-                store.withoutExpectedFindings(runPreflight(report)).startBlockers();
-        unsafeFindings.forEach(
-                finding -> out.println("etcd must not be started. " + finding.message() + " " + finding.remedy()));
-        return unsafeFindings.isEmpty() ? 0 : EXIT_UNSAFE_START;
+        StartVerdict verdict = StartSafety.judge(store.withoutExpectedFindings(runPreflight(report)), Optional.empty());
+        if (verdict.safe()) {
+            return 0;
+        }
+        out.println("etcd must not be started. " + verdict.evidence() + " " + NextStep.join(verdict.nextSteps()));
+        return EXIT_UNSAFE_START;
     }
 
     /** Runs the preflight check against the last saved cluster view, because the agent may not be running. */

@@ -1,9 +1,12 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.assessment.StartVerdict;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.StartSafety;
+import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import java.util.Optional;
 
 /** Starts etcd after a preflight. {@code LayersTest} enforces that operations have no other way to start it. */
 public final class EtcdStarter {
@@ -24,10 +27,10 @@ public final class EtcdStarter {
      */
     public void start() throws UnitException, UnsafeStartException {
         EtcdUnit unit = localEtcd.unit();
-        PreflightReport report = runPreflight();
+        StartVerdict verdict = judge(Optional.empty());
         // Starting an active unit is always safe: it only cancels a stop job that is still queued in systemd.
-        if (!report.startBlockers().isEmpty() && !unit.state().isActive()) {
-            throw new UnsafeStartException(PreflightGate.checkStart(report));
+        if (!verdict.safe() && !unit.state().isActive()) {
+            throw new UnsafeStartException(PreflightGate.checkStart(verdict));
         }
         unit.start();
     }
@@ -41,8 +44,8 @@ public final class EtcdStarter {
         }
     }
 
-    /** Runs the preflight, ignoring the findings that are expected during a recovery or a rebuild. */
-    PreflightReport runPreflight() {
-        return store.withoutExpectedFindings(localEtcd.runPreflight());
+    /** Judges a start by a new preflight, ignoring the findings that are expected during a recovery or a rebuild. */
+    StartVerdict judge(Optional<Examination> examination) {
+        return StartSafety.judge(store.withoutExpectedFindings(localEtcd.runPreflight()), examination);
     }
 }

@@ -1,15 +1,10 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.nextstart.RollbackCheck;
+import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Phase;
@@ -56,31 +51,11 @@ public final class StartOperation extends Operation {
     }
 
     private GateView checkPreflight(HealthObservation observation) {
-        GateView gate = PreflightGate.checkStart(lifecycle.starter().runPreflight());
-        if (gate.passed()) {
-            gate = findUnsafeData(observation)
-                    .map(evidence -> GateView.fail(GateId.PREFLIGHT, evidence))
-                    .orElse(gate);
-        }
+        // The data may have been exchanged while etcd was down, and only its whole log shows how it differs.
+        Examination examination = Examination.of(localEtcd.assess(observation));
+        GateView gate = PreflightGate.checkStart(lifecycle.starter().judge(Optional.of(examination)));
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;
-    }
-
-    /** The data may have been exchanged while etcd was down, and only its whole log shows how it differs. */
-    private Optional<String> findUnsafeData(HealthObservation observation) {
-        Assessment assessment = localEtcd.assess(observation);
-        ClusterView cluster = observation.cluster();
-        if (cluster.quorum() == Quorum.SERVING) {
-            UniqueWrites writes = assessment.uniqueWrites();
-            return writes.level() == UniqueWrites.Level.CERTAIN ? Optional.of(writes.evidence()) : Optional.empty();
-        }
-        // The preflight has judged a reported rollback, but not one whose only sign is a panic in etcd's log.
-        boolean reported = cluster.localId()
-                .filter(cluster.rolledBackMembers()::containsKey)
-                .isPresent();
-        return assessment.data() == Assessment.Data.ROLLED_BACK && !reported
-                ? RollbackCheck.findRisk(cluster).map(PreflightFinding::message)
-                : Optional.empty();
     }
 
     private boolean isUnitActive() {

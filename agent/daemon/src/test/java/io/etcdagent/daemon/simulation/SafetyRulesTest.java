@@ -262,8 +262,8 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/EtcdStarter",
-                            "PreflightReport report = runPreflight();",
-                            "PreflightReport report = PreflightReport.PASSED;")),
+                            "!verdict.safe() &&",
+                            "false &&")),
             new Rule(
                     "the preflight checks for force-new-cluster",
                     Simulation.HARMFUL_START,

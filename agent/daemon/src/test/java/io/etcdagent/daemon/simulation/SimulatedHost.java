@@ -5,8 +5,8 @@ import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.StartSafety;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -341,8 +341,7 @@ final class SimulatedHost {
         AgentConfig config = platform.loadConfig().config().orElseThrow();
         PreflightReport report =
                 platform.createPreflight(config).check(MemberCache.loadView(config.stateDirectory(), time));
-        return checkpoints.withoutExpectedFindings(report).findings().stream()
-                .noneMatch(finding -> finding.severity() == PreflightFinding.Severity.UNSAFE);
+        return StartSafety.judge(checkpoints.withoutExpectedFindings(report), Optional.empty()).safe();
     }
 
     // Power

@@ -190,10 +190,12 @@ public final class RepairPlanner {
         return !state.examined() && !isServing();
     }
 
-    /** A member with writes that a serving cluster lacks could win an election, and erase that cluster's later writes. */
+    /** A safe start is not advised if the member could not serve with its data. */
     private boolean canStart() {
         return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
-                && !needsReplacement()
+                && state.start().safe()
+                && !state.needsNewData()
+                && state.data() != Data.SUSPECT
                 && !hasAlarm("CORRUPT");
     }
 

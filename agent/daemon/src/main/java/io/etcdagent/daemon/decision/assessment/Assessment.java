@@ -19,6 +19,7 @@ import java.util.Optional;
  * @param target the cluster that this host should be in: the successor once it has been observed, or else {@code
  *     cluster}. The membership, the data and the unique writes are relative to it
  * @param member this host's entry in the member list of {@code target}
+ * @param start whether etcd may be started with the data that it has
  * @param examined whether etcd's data and log were read
  * @param remedy the manual fix for the most severe fault that has one
  * @param disruption the disruption record of {@code target}
@@ -35,6 +36,7 @@ public record Assessment(
         Membership membership,
         Data data,
         UniqueWrites uniqueWrites,
+        StartVerdict start,
         ProcessState process,
         Intent intent,
         boolean examined,

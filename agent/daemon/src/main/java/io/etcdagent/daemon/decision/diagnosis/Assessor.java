@@ -13,6 +13,8 @@ import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.StartSafety;
+import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
@@ -67,6 +69,9 @@ final class Assessor {
                 membership,
                 data,
                 context.uniqueWrites(),
+                StartSafety.judge(
+                        context.preflight(),
+                        Optional.of(new Examination(evidence.cluster(), data, context.uniqueWrites()))),
                 assessor.process(),
                 context.intent(),
                 examined,

@@ -1,8 +1,10 @@
 package io.etcdagent.daemon.decision.gates;
 
+import io.etcdagent.daemon.decision.assessment.StartVerdict;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.StartSafety;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -10,6 +12,7 @@ import io.etcdagent.protocol.OperationKind;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
@@ -24,8 +27,10 @@ public final class PreflightGate {
     }
 
     /** Checks a start. Only an unsafe start is refused. Any other startup failure is reported by etcd itself. */
-    public static GateView checkStart(PreflightReport report) {
-        return evaluate(report, report.startBlockers(), Set.of());
+    public static GateView checkStart(StartVerdict verdict) {
+        return verdict.safe()
+                ? GateView.pass(GateId.PREFLIGHT, verdict.evidence())
+                : fail(verdict.evidence(), verdict.nextSteps()).toView(GateId.PREFLIGHT, true, Set.of());
     }
 
     /**
@@ -59,13 +64,17 @@ public final class PreflightGate {
         if (blockers.isEmpty()) {
             return GateView.pass(GateId.PREFLIGHT, evidence);
         }
-        Map<Boolean, List<NextStep>> partitions = blockers.stream()
-                .flatMap(finding -> finding.nextSteps().stream())
-                .collect(Collectors.partitioningBy(step -> step.command() == null));
+        List<NextStep> steps =
+                blockers.stream().flatMap(finding -> finding.nextSteps().stream()).toList();
+        boolean hard = !StartSafety.judge(report, Optional.empty()).safe();
+        return fail(evidence, steps).toView(GateId.PREFLIGHT, hard, overrides);
+    }
+
+    private static GateResult fail(String evidence, List<NextStep> steps) {
+        Map<Boolean, List<NextStep>> partitions = steps.stream().collect(Collectors.partitioningBy(step -> step.command() == null));
         List<NextStep> manualSteps = partitions.getOrDefault(true, List.of());
         String remedy = manualSteps.isEmpty() ? null : NextStep.join(manualSteps);
         // No retry option: pasting the override would usually leave the member down.
-        return new GateResult(false, evidence, remedy, partitions.getOrDefault(false, List.of()), null, null)
-                .toView(GateId.PREFLIGHT, !report.startBlockers().isEmpty(), overrides);
+        return new GateResult(false, evidence, remedy, partitions.getOrDefault(false, List.of()), null, null);
     }
 }

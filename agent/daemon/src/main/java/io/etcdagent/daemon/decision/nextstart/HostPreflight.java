@@ -137,14 +137,20 @@ public final class HostPreflight implements Preflight {
                 findings.addAll(checkData(Optional.empty(), cluster));
             }
         }
-        findings.addAll(checkNotRebuilt(cluster));
+        findings.addAll(checkCluster(cluster));
+        return new PreflightReport(findings, peerSettings);
+    }
+
+    /** Returns what forbids a start in this cluster, whatever the state of the host. */
+    static List<PreflightFinding> checkCluster(ClusterView cluster) {
+        List<PreflightFinding> findings = new ArrayList<>(checkNotRebuilt(cluster));
         if (cluster.mayLackLocalWrites()) {
             findings.add(new PreflightFinding(
                     Kind.CLUSTER_ROLLED_BACK,
                     "The cluster has lost writes that this member may have, so it could serve other data or erase later writes.",
                     List.of()));
         }
-        return new PreflightReport(findings, peerSettings);
+        return findings;
     }
 
     /** Checks for a rollback even if the data cannot be found or read, but not if it is known to be the wrong data. */

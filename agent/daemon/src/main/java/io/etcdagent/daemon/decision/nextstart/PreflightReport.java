@@ -32,11 +32,6 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
         this(findings, Optional.empty());
     }
 
-    /** Returns the findings that block a start. */
-    public List<PreflightFinding> startBlockers() {
-        return findings.stream().filter(PreflightFinding::blocksStart).toList();
-    }
-
     /** Returns the findings that prove that the next start is harmful or that etcd will exit at startup. */
     public List<PreflightFinding> provenBlockers() {
         return findings.stream().filter(PreflightFinding::isProven).toList();
@@ -49,7 +44,7 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
 
     /** Returns the messages of the given blockers or, if there are none, of all findings. */
     public String summary(List<PreflightFinding> blockers) {
-        return findings.isEmpty()
+        return findings.isEmpty() && blockers.isEmpty()
                 ? "etcd's configuration, version, certificates and data are valid."
                 : (blockers.isEmpty() ? findings : blockers)
                         .stream().map(PreflightFinding::message).collect(Collectors.joining(" "));

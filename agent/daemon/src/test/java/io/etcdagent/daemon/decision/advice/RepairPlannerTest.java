@@ -24,6 +24,9 @@ import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.StartSafety;
+import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
@@ -247,6 +250,9 @@ final class RepairPlannerTest {
                         world.membership(),
                         world.data(),
                         new UniqueWrites(level, ""),
+                        StartSafety.judge(
+                                PreflightReport.PASSED,
+                                Optional.of(new Examination(cluster, world.data(), new UniqueWrites(level, "")))),
                         world.process(),
                         intent,
                         true,

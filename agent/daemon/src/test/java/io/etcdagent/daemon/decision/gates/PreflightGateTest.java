@@ -5,8 +5,10 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.nextstart.StartSafety;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -30,7 +32,7 @@ final class PreflightGateTest {
 
         assertEquals(passes, PreflightGate.checkRestart(report, Set.of()).passed());
         assertEquals(restarts, PreflightGate.checkRestart(report, overrides).passed());
-        assertEquals(restarts, PreflightGate.checkStart(report).passed());
+        assertEquals(restarts, PreflightGate.checkStart(StartSafety.judge(report, Optional.empty())).passed());
         assertEquals(
                 recovers,
                 PreflightGate.checkReplacement(report, OperationKind.RECOVER, overrides)
