@@ -16,6 +16,7 @@ import java.util.stream.Stream;
  * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are applied last
  * @param command the arguments of the last {@code ExecStart=}, starting with the program, or an empty list. systemctl
  *     prints them unquoted, so an argument that contains a space is split.
+ * @param preparesStart whether a start runs something before that command: {@code ExecStartPre=}, or another service
  * @param mainPid the PID of the main process, or 0 if it is not running
  * @param user the service's user, or an empty string for root
  * @param group the service's primary group, or an empty string for the user's default
@@ -31,6 +32,7 @@ public record ServiceDefinition(
         List<EnvironmentFileEntry> environmentFiles,
         List<String> unsetEnvironment,
         List<String> command,
+        boolean preparesStart,
         long mainPid,
         String user,
         String group,
@@ -45,6 +47,11 @@ public record ServiceDefinition(
             "EnvironmentFiles",
             "UnsetEnvironment",
             "ExecStart",
+            "ExecStartPre",
+            "After",
+            "Wants",
+            "Requires",
+            "BindsTo",
             "MainPID",
             "User",
             "Group",
@@ -91,6 +98,7 @@ public record ServiceDefinition(
                         .toList(),
                 parseAssignments(lastValue(properties, "UnsetEnvironment")),
                 parseCommand(lastValue(properties, "ExecStart")),
+                preparesStart(properties),
                 parseMainPid(lastValue(properties, "MainPID")),
                 lastValue(properties, "User"),
                 lastValue(properties, "Group"),
@@ -107,6 +115,14 @@ public record ServiceDefinition(
 
     public boolean runsAsRoot() {
         return List.of("", "root", "0").contains(user);
+    }
+
+    private static boolean preparesStart(Map<String, List<String>> properties) {
+        List<String> earlierUnits = parseAssignments(lastValue(properties, "After"));
+        return !lastValue(properties, "ExecStartPre").isEmpty()
+                || Stream.of("Wants", "Requires", "BindsTo")
+                        .flatMap(name -> parseAssignments(lastValue(properties, name)).stream())
+                        .anyMatch(unit -> unit.endsWith(".service") && earlierUnits.contains(unit));
     }
 
     private static String lastValue(Map<String, List<String>> properties, String name) {

@@ -1,6 +1,8 @@
 package io.etcdagent.systemd;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
 import java.nio.file.Files;
@@ -46,6 +48,7 @@ class ServiceDefinitionTest {
                                 new EnvironmentFileEntry("/etc/etcd (2)/*.env", false)),
                         List.of("FOO", "BAR=x"),
                         List.of("/usr/bin/etcd", "--name", "a", "$DAEMON_ARGS", "--x=${FOO}"),
+                        false,
                         57,
                         "etcd",
                         "",
@@ -72,6 +75,7 @@ class ServiceDefinitionTest {
                         List.of(),
                         List.of(),
                         List.of(),
+                        false,
                         0,
                         "",
                         "",
@@ -80,6 +84,13 @@ class ServiceDefinitionTest {
                         List.of(),
                         false),
                 read(output));
+    }
+
+    @Test
+    void read_commandOrServiceBeforeStart_preparesStart() throws Exception {
+        assertTrue(read("ExecStartPre={ path=/bin/cp ; argv[]=/bin/cp a b ; ignore_errors=no }\n").preparesStart());
+        assertTrue(read("Requires=a.service\nAfter=b.target a.service\n").preparesStart());
+        assertFalse(read("Wants=guard.service b.target\nAfter=b.target a.service\n").preparesStart());
     }
 
     private ServiceDefinition read(String output) throws Exception {

@@ -110,7 +110,8 @@ final class ConfigParser {
                                 Setting.ETCD_COMMAND,
                                 ConfigParser::parseEtcdCommand,
                                 "an absolute path that ends in /etcd, followed by any flags")
-                        .orElse(List.of()));
+                        .orElse(List.of()),
+                Path.of(value(Setting.STATE_DIR)));
     }
 
     private static List<String> parseEtcdCommand(String text) {

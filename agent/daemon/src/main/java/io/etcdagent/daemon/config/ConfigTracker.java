@@ -72,7 +72,7 @@ public final class ConfigTracker {
         }
         ConfigReport report = loader.get();
         lastPid = pid;
-        readFromProcess = pid != 0 && report.discoveryResult().running();
+        readFromProcess = pid != 0 && report.discoveryResult().running() && isReliable(report.discoveryResult());
         nextDiscovery = time.after(DISCOVERY_INTERVAL);
         if (report.config().isEmpty() || !isReliable(report.discoveryResult())) {
             return;
@@ -84,19 +84,10 @@ public final class ConfigTracker {
         current = latest;
     }
 
-    /**
-     * Returns whether the result is reliable. Settings from the unit's files are unreliable if a file is unreadable, or
-     * if a wrapper may add settings.
-     */
+    /** Returns whether the result is reliable. While it is not, the agent keeps the settings that it has. */
     private static boolean isReliable(DiscoveryResult result) {
-        EtcdSettings settings = result.member().map(LocalMember::settings).orElse(null);
-        if (settings == null) {
-            return false;
-        }
-        return result.running()
-                || (result.problems().stream().noneMatch(ConfigProblem::blocking)
-                        && settings.urls("listen-client-urls").certain()
-                        && settings.dataDirectory().certain());
+        return result.member().filter(member -> member.settings().isCertain()).isPresent()
+                && (result.running() || result.problems().stream().noneMatch(ConfigProblem::blocking));
     }
 
     /** Returns whether the agent needs different client TLS files than at startup. */

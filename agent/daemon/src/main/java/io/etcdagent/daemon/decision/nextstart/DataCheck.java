@@ -97,7 +97,7 @@ final class DataCheck {
         }
         data.checkLinks();
         if (!nextStart.isComplete()) {
-            return checkWithWrapper(nextStart, runningWal.orElse(configuredWal));
+            return checkLastKnownLocation(nextStart, runningWal.orElse(configuredWal));
         }
         if (nextStart.usesHostCommand() && !isLocationPlausible(nextStart.settings(), cluster)) {
             PreflightFinding unusable = new PreflightFinding(
@@ -105,7 +105,7 @@ final class DataCheck {
                     "ETCD_AGENT_ETCD_COMMAND may lack the location of etcd's data: there is no WAL in " + configuredWal
                             + ".",
                     "Append the container's --data-dir and --wal-dir to that setting, and restart etcd-agent. On a new host, create the data directory");
-            return Stream.concat(Stream.of(unusable), checkWithWrapper(nextStart, configuredWal).stream())
+            return Stream.concat(Stream.of(unusable), checkLastKnownLocation(nextStart, configuredWal).stream())
                     .toList();
         }
         if (!hasWal(configuredWal)) {
@@ -222,8 +222,11 @@ final class DataCheck {
         return Optional.of(expectedWal);
     }
 
-    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, Path expectedWal) throws IOException {
-        Optional<Path> lastKnownWal = locateWal(expectedWal);
+    /** Checks the data of an etcd whose settings are not all known, where it was last found. */
+    private List<PreflightFinding> checkLastKnownLocation(NextStart nextStart, Path expectedWal)
+            throws IOException {
+        Optional<Path> lastKnownWal =
+                nextStart.settings().isFromLastRun() ? Optional.of(expectedWal) : locateWal(expectedWal);
         if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }
@@ -234,13 +237,7 @@ final class DataCheck {
 
     private void save(Path directory) {
         try {
-            // Write only as the owner of the state directory. A manual check run as root would leave a file that the
-            // agent cannot read.
-            if (Files.getOwner(lastWalDirectory.path().resolveSibling("."))
-                    .getName()
-                    .equals(System.getProperty("user.name"))) {
-                lastWalDirectory.write(directory + "\n");
-            }
+            lastWalDirectory.writeIfOwner(directory + "\n");
         } catch (IOException e) {
             log.debug("Cannot save the location of the WAL: {}", e.toString());
         }

@@ -45,7 +45,7 @@ public final class RollbackCheck {
     }
 
     /** Returns why the local member must not be started if it was rolled back, or empty if that would be safe. */
-    public static Optional<PreflightFinding> findRisk(ClusterView cluster) {
+    static Optional<PreflightFinding> findRisk(ClusterView cluster) {
         return !cluster.couldElectLeaderWithoutWrites()
                 ? Optional.empty()
                 : Optional.of(new PreflightFinding(

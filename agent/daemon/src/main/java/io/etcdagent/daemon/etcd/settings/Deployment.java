@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.systemd.UnitName;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 
@@ -10,8 +11,9 @@ import java.util.Optional;
  * @param unit the service that runs etcd; empty if something else does, such as the kubelet
  * @param hostCommand a program on this host and its arguments, which are equivalent to the etcd that the unit runs in a
  *     container; empty if the unit's own command is used
+ * @param stateDirectory where the agent remembers the {@linkplain LastRun last run} of etcd
  */
-public record Deployment(Optional<UnitName> unit, List<String> hostCommand) {
+public record Deployment(Optional<UnitName> unit, List<String> hostCommand, Path stateDirectory) {
 
     /** Copies etcd and its tools out of an image. A failed container may be gone. Podman has the same commands. */
     public static final String COPY_COMMAND =

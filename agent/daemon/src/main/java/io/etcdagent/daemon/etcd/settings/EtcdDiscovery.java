@@ -2,6 +2,7 @@ package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.SettingsFiles.Gap;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
@@ -9,13 +10,11 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnmanagedUnit;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.ServiceDefinition;
-import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
-import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -76,7 +75,7 @@ public final class EtcdDiscovery {
         List<Long> pids = processes.listOfRoot();
         // The second check covers a process that has exited since the first, and whose PID has been reused.
         Optional<EtcdCommand> command = pids.size() == 1
-                ? readRunningCommand(pids.get(0), "etcd", Map.of(), new ArrayList<>())
+                ? readRunningCommand(pids.get(0), "etcd", Map.of())
                         .filter(process -> processes.listOfRoot().equals(pids))
                 : Optional.empty();
         return command.map(process ->
@@ -105,20 +104,27 @@ public final class EtcdDiscovery {
                     unit + " does not exist or has no ExecStart= (" + service.loadState() + ")",
                     "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), or to none for kubeadm, then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
-        List<ConfigProblem> problems = new ArrayList<>();
-        EtcdCommand nextCommand =
-                buildCommand(service, problems, problems).unwrap().withHostCommand(deployment);
-        Optional<String> proxy = nextCommand.proxyCommand();
+        Reading reading = read(service, deployment);
+        Optional<String> proxy = reading.command().proxyCommand();
         if (proxy.isPresent()) {
             return unknownMember(
                     unit + " runs etcd's " + proxy.get() + ", not a member, so its endpoint forwards to other hosts",
                     "The agent is needed only on hosts that run a member. To disable it: systemctl disable --now etcd-agent");
         }
-        Optional<EtcdCommand> runningCommand =
-                readRunningCommand(service.mainPid(), unit.value(), nextCommand.environment(), problems);
-        Path directory = workingDirectory(service);
-        String user = service.user().isEmpty() ? "root" : service.user();
-        return evaluate(unit.value(), nextCommand, runningCommand, directory, Optional.of(user), problems);
+        Optional<EtcdSettings> runningSettings = reading.runningSettings();
+        // While the settings of the process are known, a gap affects only the next start.
+        boolean known = runningSettings.filter(EtcdSettings::isCertain).isPresent();
+        return describe(
+                unit.value(),
+                reading.command(),
+                reading.settings(),
+                runningSettings,
+                reading.effectiveCommand(),
+                Optional.of(service.user().isEmpty() ? "root" : service.user()),
+                Stream.concat(
+                                reading.gaps().stream().map(gap -> known ? gap.problem().asWarning() : gap.problem()),
+                                reading.runningProblems().stream())
+                        .toList());
     }
 
     /**
@@ -133,36 +139,94 @@ public final class EtcdDiscovery {
             throw new UnitException(
                     UnitException.Kind.LOAD_FAILED, "systemd cannot start " + unit + " (" + service.loadState() + ")");
         }
-        List<ConfigProblem> errors = new ArrayList<>();
-        List<ConfigProblem> unreadableFiles = new ArrayList<>();
-        EtcdCommand unitCommand = buildCommand(service, errors, unreadableFiles).unwrap();
-        EtcdCommand command = unitCommand.withHostCommand(deployment);
-        Optional<EtcdCommand> process =
-                readRunningCommand(service.mainPid(), unit.value(), command.environment(), new ArrayList<>());
-        if (process.isPresent() && joinArguments(process.get()).equals(joinArguments(command))) {
-            // systemctl prints arguments without quotes, so use the running process's arguments to preserve empty
-            // arguments and spaces.
-            command = new EtcdCommand(process.get().argv(), command.origin(), command.environment(), command.script());
-        }
-        Path directory = workingDirectory(service);
-        Optional<ConfigFile> file = readConfigFile(unit.value(), command, directory, errors);
-        Optional<ConfigFile> runningFile =
-                process.isPresent() ? readConfigFile(unit.value(), process.get(), directory, new ArrayList<>()) : file;
+        Reading reading = read(service, deployment);
         return new NextStart(
                 unit.value(),
-                command,
-                settings(command, directory, file),
-                file,
-                process.map(running -> settings(running, directory, runningFile)),
-                new NextStart.Sources(
-                        service.unitFiles().stream().map(Path::of).toList(),
-                        listEnvironmentFiles(service),
-                        runningFile,
-                        Optional.of(unitCommand).filter(wrapper -> !wrapper.isEtcd())),
+                reading.command(),
+                reading.settings(),
+                reading.configFile(),
+                reading.runningSettings(),
+                reading.sources(),
                 service.runsAsRoot() ? Optional.empty() : Optional.of(service.user()),
                 service.reloadNeeded() && !isReloadNeededGlobally(),
-                errors,
-                unreadableFiles);
+                reading.gaps().stream().filter(Gap::fatal).map(Gap::problem).toList(),
+                reading.gaps().stream().filter(gap -> !gap.fatal()).map(Gap::problem).toList());
+    }
+
+    /**
+     * What a unit, its files and its process say.
+     *
+     * @param command the command of the next start; likewise {@code settings}, {@code configFile} and {@code gaps}
+     * @param effectiveCommand the command of the process, or else of the next start
+     * @param runningProblems why the config file of the process cannot be read
+     */
+    private record Reading(
+            EtcdCommand command,
+            EtcdSettings settings,
+            Optional<ConfigFile> configFile,
+            List<Gap> gaps,
+            NextStart.Sources sources,
+            Optional<EtcdSettings> runningSettings,
+            EtcdCommand effectiveCommand,
+            List<ConfigProblem> runningProblems) {}
+
+    /** Reads the settings, completes them from the last run if they are not certain, and remembers a current run. */
+    private Reading read(ServiceDefinition service, Deployment deployment) {
+        String unit = service.unit().value();
+        Path directory = workingDirectory(service);
+        Optional<LastRun> saved = LastRun.load(deployment.stateDirectory());
+        SettingsFiles files = new SettingsFiles(service, saved);
+        EtcdCommand unitCommand = files.readCommand(processEnvironment).unwrap();
+        EtcdCommand declared = unitCommand.withHostCommand(deployment);
+        Optional<ConfigFile> file = files.readConfigFile(declared, directory);
+        // Read after the files: if the process is still there, no stop has removed them.
+        Optional<EtcdCommand> process = readRunningCommand(service.mainPid(), unit, declared.environment());
+        // systemctl prints arguments without quotes, so use the running process's arguments to preserve empty
+        // arguments and spaces.
+        EtcdCommand command = process.filter(running -> joinArguments(running).equals(joinArguments(declared)))
+                .map(running -> new EtcdCommand(running.argv(), declared.origin(), declared.environment(), declared.script()))
+                .orElse(declared);
+        List<Gap> gaps = files.gaps(process.isPresent());
+        EtcdSettings next = withGaps(settings(command, directory, file), gaps);
+
+        List<ConfigProblem> runningProblems = new ArrayList<>();
+        Optional<ConfigFile> runningFile =
+                process.isPresent() ? readConfigFile(unit, process.get(), directory, runningProblems) : file;
+        Optional<EtcdSettings> running = process.map(found -> withGaps(
+                settings(found, directory, runningFile),
+                // The unit's environment stands in for one that the agent may not read.
+                found.environment().equals(declared.environment()) ? gaps : List.of()).withSources(next));
+
+        EtcdSettings effective = running.orElse(next);
+        EtcdCommand effectiveCommand = process.orElse(command);
+        LastRun known = saved.orElse(LastRun.NONE).of(unitCommand.program());
+        if (service.mainPid() != 0) {
+            // The process may still have its settings from a file that is gone, as at the beginning of a stop.
+            boolean explained = running.filter(found -> found.findChanges(next).isEmpty()).isPresent();
+            known = known.withFiles(files.existing(), /* keepOthers= */ !explained)
+                    .withSettings(effective, effectiveCommand);
+            if (!saved.equals(Optional.of(known))) {
+                known.save(deployment.stateDirectory());
+            }
+        }
+        return new Reading(
+                command,
+                // Beside a running process, the readable settings show what is about to change.
+                process.isPresent() ? next : known.complete(next),
+                file,
+                gaps,
+                new NextStart.Sources(
+                        service.unitFiles().stream().map(Path::of).toList(),
+                        files.environmentFiles(),
+                        runningFile,
+                        Optional.of(unitCommand).filter(wrapper -> !wrapper.isEtcd())),
+                running.map(known::complete),
+                effective.isCertain() ? effectiveCommand : known.complete(effectiveCommand),
+                runningProblems);
+    }
+
+    private static EtcdSettings withGaps(EtcdSettings settings, List<Gap> gaps) {
+        return gaps.isEmpty() ? settings : settings.without(gaps.get(0).file());
     }
 
     private static String joinArguments(EtcdCommand command) {
@@ -186,83 +250,8 @@ public final class EtcdDiscovery {
         return DiscoveryResult.unknown(List.of(ConfigProblem.blocking(message, remedy)));
     }
 
-    /**
-     * Builds the command and environment of the unit's next start.
-     *
-     * @param missingFiles receives a problem for each required file that does not exist
-     * @param problems receives a problem for each unreadable file
-     */
-    private EtcdCommand buildCommand(
-            ServiceDefinition service, List<ConfigProblem> missingFiles, List<ConfigProblem> problems) {
-
-        Map<String, SourcedValue<String>> environment =
-                EtcdCommand.environment(service.environment(), "in Environment= of " + service.unit());
-        for (EnvironmentFileEntry entry : service.environmentFiles()) {
-            for (Path file : resolveFiles(entry, problems)) {
-
-                try {
-                    putVariables(environment, file, EnvironmentFile.read(file, processEnvironment));
-                } catch (NoSuchFileException e) {
-                    if (!entry.optional()) {
-                        missingFiles.add(ConfigProblem.blocking(
-                                "The environment file " + file + " of " + service.unit() + " does not exist"));
-                    }
-                } catch (IOException e) {
-                    problems.add(unreadable(service.unit().value(), file, e));
-                }
-            }
-        }
-        // UnsetEnvironment= may contain NAME=VALUE, which removes the variable only if it has that value
-        // (systemd.exec(5)).
-        environment
-                .entrySet()
-                .removeIf(variable -> service.unsetEnvironment().contains(variable.getKey())
-                        || service.unsetEnvironment()
-                                .contains(variable.getKey() + "="
-                                        + variable.getValue().value()));
-        List<String> argv = EtcdCommand.expand(service.command(), environment);
-        return new EtcdCommand(
-                argv,
-                "in ExecStart of " + service.unit(),
-                environment,
-                !argv.isEmpty() && EtcdCommand.isScript(Path.of(argv.get(0))));
-    }
-
     static void putVariables(Map<String, SourcedValue<String>> environment, Path file, Map<String, String> content) {
         content.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in " + file)));
-    }
-
-    /** Returns the environment files that are required or may exist. A glob that cannot be expanded is returned as is. */
-    private static List<Path> listEnvironmentFiles(ServiceDefinition service) {
-        List<Path> files = new ArrayList<>();
-        for (EnvironmentFileEntry entry : service.environmentFiles()) {
-            List<ConfigProblem> problems = new ArrayList<>();
-            resolveFiles(entry, problems).stream()
-                    .filter(file -> !entry.optional() || !Files.notExists(file))
-                    .forEach(files::add);
-            if (!problems.isEmpty()) {
-                files.add(Path.of(entry.path()));
-            }
-        }
-        return files;
-    }
-
-    /** Resolves one EnvironmentFile= entry. A glob expands to all matching files, sorted by name. */
-    private static List<Path> resolveFiles(EnvironmentFileEntry entry, List<ConfigProblem> problems) {
-        Path path = Path.of(entry.path());
-        Path directory = path.getParent();
-        if (!entry.path().matches(".*[*?\\[].*") || directory == null) {
-            return List.of(path);
-        }
-        List<Path> files = new ArrayList<>();
-        try (DirectoryStream<Path> matches = Files.newDirectoryStream(directory, String.valueOf(path.getFileName()))) {
-            matches.forEach(files::add);
-        } catch (NoSuchFileException e) {
-            return List.of();
-        } catch (IOException e) {
-            problems.add(unreadable("etcd", directory, e));
-        }
-        return files.stream().sorted().toList();
     }
 
     static ConfigProblem unreadable(String owner, Path file, IOException e) {
@@ -272,23 +261,16 @@ public final class EtcdDiscovery {
         return ConfigProblem.blocking("Cannot read the settings of " + owner + " from " + file + ": " + reason);
     }
 
-    /**
-     * Returns the command and environment of the running process if it is visible. Existing problems are then
-     * downgraded to warnings, because they affect only the next start.
-     */
+    /** Returns the command and environment of the running process if it is visible. */
     private Optional<EtcdCommand> readRunningCommand(
-            long pid, String unit, Map<String, SourcedValue<String>> unitEnvironment, List<ConfigProblem> problems) {
+            long pid, String unit, Map<String, SourcedValue<String>> unitEnvironment) {
         String origin = "of the running process of " + unit;
         // An agent that runs as another user can read the arguments but not the environment (proc(5)).
         Optional<Map<String, SourcedValue<String>>> environment =
                 readProcFile(pid, "environ").map(assignments -> EtcdCommand.environment(assignments, origin));
-        Optional<EtcdCommand> runningCommand = readProcFile(pid, "cmdline")
+        return readProcFile(pid, "cmdline")
                 .map(argv -> new EtcdCommand(argv, origin, environment.orElse(unitEnvironment), false))
                 .filter(EtcdCommand::isEtcd);
-        if (runningCommand.isPresent() && environment.isPresent()) {
-            problems.replaceAll(ConfigProblem::asWarning);
-        }
-        return runningCommand;
     }
 
     /** Reads a NUL-separated file of a process. Returns empty if it has no entries or is not readable. */
@@ -313,20 +295,33 @@ public final class EtcdDiscovery {
         EtcdSettings nextSettings = settings(unit, nextCommand, directory, problems);
         Optional<EtcdSettings> runningSettings = runningCommand.map(
                 process -> settings(unit, process, directory, problems).withSources(nextSettings));
+        return describe(
+                unit, nextCommand, nextSettings, runningSettings, runningCommand.orElse(nextCommand), user, problems);
+    }
+
+    private static DiscoveryResult describe(
+            String unit,
+            EtcdCommand nextCommand,
+            EtcdSettings nextSettings,
+            Optional<EtcdSettings> runningSettings,
+            EtcdCommand effectiveCommand,
+            Optional<String> user,
+            List<ConfigProblem> fileProblems) {
         EtcdSettings effectiveSettings = runningSettings.orElse(nextSettings);
         Map<Path, CertificateFile> certificates = new HashMap<>();
         Stream.of("cert-file", "client-cert-file")
                 .flatMap(name -> effectiveSettings.path(name).stream())
                 .map(SourcedValue::value)
                 .forEach(file -> certificates.put(file, CertificateFile.read(file)));
-        LocalMember member = LocalMember.of(effectiveSettings, runningCommand.orElse(nextCommand), certificates);
+        LocalMember member = LocalMember.of(effectiveSettings, effectiveCommand, certificates);
+        List<ConfigProblem> problems = new ArrayList<>(fileProblems);
         problems.addAll(ConfigWarnings.checkNextStart(unit, nextCommand, nextSettings, runningSettings));
         problems.addAll(ConfigWarnings.checkMember(unit, member));
         // Remove duplicate problems, because the config file may have been read twice.
         return new DiscoveryResult(
                 Optional.of(member),
                 user,
-                runningCommand.isPresent(),
+                runningSettings.isPresent(),
                 problems.stream().distinct().toList());
     }
 
@@ -337,11 +332,13 @@ public final class EtcdDiscovery {
 
     static EtcdSettings settings(EtcdCommand command, Path directory, Optional<ConfigFile> file) {
         EtcdSettings commandSettings = EtcdSettings.of(command, directory);
-        return commandSettings
-                .get("config-file")
-                .map(name -> commandSettings.replaceWith(
-                        file.map(ConfigFile::settings).orElse(Map.of()), "in " + name.value()))
-                .orElse(commandSettings);
+        SourcedValue<String> name = commandSettings.get("config-file").orElse(null);
+        if (name == null) {
+            return commandSettings;
+        }
+        EtcdSettings settings =
+                commandSettings.replaceWith(file.map(ConfigFile::settings).orElse(Map.of()), "in " + name.value());
+        return file.isPresent() ? settings : settings.without(directory.resolve(name.value()));
     }
 
     static Optional<ConfigFile> readConfigFile(

@@ -56,15 +56,24 @@ public final class EtcdSettings {
     private final Map<String, SourcedValue<String>> values;
     private final Path workingDirectory;
 
-    /**
-     * The wrapper that starts etcd, or null if there is none. A wrapper may pass settings that the agent cannot read.
-     */
-    private final @Nullable String wrapper;
+    private final boolean wrapped;
 
-    private EtcdSettings(Map<String, SourcedValue<String>> values, Path workingDirectory, @Nullable String wrapper) {
+    /** The wrapper or the file that may pass settings which the agent cannot read, or null if there is none. */
+    private final @Nullable String unknownSource;
+
+    private final boolean fromLastRun;
+
+    private EtcdSettings(
+            Map<String, SourcedValue<String>> values,
+            Path workingDirectory,
+            boolean wrapped,
+            @Nullable String unknownSource,
+            boolean fromLastRun) {
         this.values = Collections.unmodifiableMap(values);
         this.workingDirectory = workingDirectory;
-        this.wrapper = wrapper;
+        this.wrapped = wrapped;
+        this.unknownSource = unknownSource;
+        this.fromLastRun = fromLastRun;
     }
 
     /**
@@ -75,7 +84,7 @@ public final class EtcdSettings {
      * @param workingDirectory etcd's working directory, against which relative paths are resolved
      */
     public static EtcdSettings of(Map<String, String> content, String origin, Path workingDirectory) {
-        return new EtcdSettings(Map.of(), workingDirectory, null).replaceWith(content, origin);
+        return new EtcdSettings(Map.of(), workingDirectory, false, null, false).replaceWith(content, origin);
     }
 
     /** Creates settings from flags and variables. A flag takes precedence over its variable. */
@@ -89,7 +98,7 @@ public final class EtcdSettings {
         command.flags()
                 .forEach((flag, value) ->
                         values.put(flag, new SourcedValue<>(value, "--" + flag + " " + command.origin())));
-        return new EtcdSettings(values, workingDirectory, command.isEtcd() ? null : command.program());
+        return new EtcdSettings(values, workingDirectory, !command.isEtcd(), command.isEtcd() ? null : command.program(), false);
     }
 
     /** Returns the flag name for a variable. */
@@ -104,7 +113,29 @@ public final class EtcdSettings {
     EtcdSettings replaceWith(Map<String, String> content, String origin) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>();
         content.forEach((name, value) -> result.put(name, new SourcedValue<>(value, name + " " + origin)));
-        return new EtcdSettings(result, workingDirectory, wrapper);
+        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, fromLastRun);
+    }
+
+    /** Returns a copy in which nothing is certain, because a file that could not be read may set or override it. */
+    EtcdSettings without(Path file) {
+        Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
+        result.replaceAll((name, setting) -> new SourcedValue<>(setting.value(), setting.source(), false));
+        return new EtcdSettings(result, workingDirectory, wrapped, file.toString(), fromLastRun);
+    }
+
+    /** Replaces all values with those that {@link LastRun} has completed. */
+    EtcdSettings fromLastRun(Map<String, SourcedValue<String>> completed) {
+        return new EtcdSettings(completed, workingDirectory, wrapped, unknownSource, true);
+    }
+
+    /** Returns whether it is known where etcd listens and where it keeps its data. */
+    public boolean isCertain() {
+        return urls("listen-client-urls").certain() && dataDirectory().certain();
+    }
+
+    /** Returns whether these are the settings of etcd's last run, because the current ones could not be read. */
+    public boolean isFromLastRun() {
+        return fromLastRun;
     }
 
     /**
@@ -115,9 +146,9 @@ public final class EtcdSettings {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
         result.replaceAll((name, current) -> {
             SourcedValue<String> defined = definition.values.get(name);
-            return defined != null && defined.value().equals(current.value()) ? defined : current;
+            return defined != null && defined.value().equals(current.value()) ? new SourcedValue<>(current.value(), defined.source(), current.certain()) : current;
         });
-        return new EtcdSettings(result, workingDirectory, wrapper);
+        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, fromLastRun);
     }
 
     /** Returns a setting or etcd's default, or empty if there is neither. */
@@ -185,9 +216,9 @@ public final class EtcdSettings {
     }
 
     private SourcedValue<String> defaultValue(String value) {
-        return wrapper == null
+        return unknownSource == null
                 ? new SourcedValue<>(value, "etcd's default")
-                : new SourcedValue<>(value, "etcd's default, unless " + wrapper + " sets it", false);
+                : new SourcedValue<>(value, "etcd's default, unless " + unknownSource + " sets it", false);
     }
 
     public boolean isEnabled(String name) {
@@ -197,7 +228,7 @@ public final class EtcdSettings {
     }
 
     public boolean hasWrapper() {
-        return wrapper != null;
+        return wrapped;
     }
 
     public Path workingDirectory() {
@@ -214,7 +245,7 @@ public final class EtcdSettings {
         return path("data-dir").orElseGet(() -> {
             SourcedValue<String> name = name();
             String defaultName = name.value() + ".etcd";
-            return (wrapper == null ? name.map(ignored -> defaultName) : defaultValue(defaultName))
+            return (unknownSource == null ? name.map(ignored -> defaultName) : defaultValue(defaultName))
                     .map(workingDirectory::resolve);
         });
     }

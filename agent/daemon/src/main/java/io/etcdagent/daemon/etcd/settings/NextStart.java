@@ -19,7 +19,7 @@ import java.util.Optional;
  * @param user the user that the unit runs as; empty for root
  * @param reloadNeeded whether the unit's files have changed since systemd loaded them
  * @param errors the problems that will prevent the start, such as a missing environment file
- * @param unreadableFiles the settings files that systemd can read but the agent cannot
+ * @param unreadableFiles the settings files that etcd will get, but that the agent may not read or that do not exist yet
  */
 public record NextStart(
         String unit,

@@ -6,7 +6,7 @@ import java.util.function.Function;
  * A setting's value and its source.
  *
  * @param source the source for messages, such as {@code ETCD_NAME in /etc/default/etcd}
- * @param certain false if a wrapper starts etcd and may set a different value
+ * @param certain false if a wrapper, or a file that could not be read, may set a different value
  */
 public record SourcedValue<T>(T value, String source, boolean certain) {
 

@@ -49,6 +49,16 @@ public final class AtomicFile {
         syncParent(path);
     }
 
+    /**
+     * Like {@link #write}, but does nothing unless this process runs as the owner of the directory. A manual check run
+     * as root would leave a file that the agent cannot read.
+     */
+    public void writeIfOwner(String content) throws IOException {
+        if (Files.getOwner(path.resolveSibling(".")).getName().equals(System.getProperty("user.name"))) {
+            write(content);
+        }
+    }
+
     private static void writeAndSync(Path file, String content, OpenOption... options) throws IOException {
         try (FileChannel channel = SafeFiles.open(file, Set.of(options))) {
             ByteBuffer bytes = ByteBuffer.wrap(content.getBytes(StandardCharsets.UTF_8));

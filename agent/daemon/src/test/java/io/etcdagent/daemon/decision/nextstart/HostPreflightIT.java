@@ -156,7 +156,7 @@ final class HostPreflightIT {
                     Map.of());
             preflight = new HostPreflight(
                     () -> discovery.readNextStart(
-                            new Deployment(Optional.of(new UnitName("etcd.service")), hostCommand)),
+                            new Deployment(Optional.of(new UnitName("etcd.service")), hostCommand, directory)),
                     directory,
                     Optional.empty(),
                     sandboxedDirectories,
@@ -759,6 +759,15 @@ final class HostPreflightIT {
                                 members.clusterId(), List.of(members.members().get(0), local)),
                         local.id()),
                 WRONG_DATA);
+    }
+
+    @Test
+    void check_unknownSettings_areNotMissingData() throws IOException {
+        variables.clear();
+        assertFindings(NO_DATA);
+
+        unitProperties = "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=yes)";
+        assertFindings(NOT_CHECKED);
     }
 
     @Test

@@ -142,7 +142,7 @@ final class PendingRestartCheckTest {
         return new PendingRestartCheck(
                         new FakeUnit(() -> state),
                         () -> discovery.readNextStart(
-                                new Deployment(Optional.of(new UnitName("etcd.service")), List.of())),
+                                new Deployment(Optional.of(new UnitName("etcd.service")), List.of(), directory)),
                         mainPid -> EtcdProcessInfo.read(mainPid, agentTime),
                         directory,
                         agentTime)

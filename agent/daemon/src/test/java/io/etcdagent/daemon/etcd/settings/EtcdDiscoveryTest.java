@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.settings;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
@@ -13,6 +14,7 @@ import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
@@ -21,15 +23,18 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Uses real files and a fake systemctl that mimics the output of systemd 252. */
 class EtcdDiscoveryTest {
 
-    private static final Deployment ETCD = new Deployment(Optional.of(new UnitName("etcd.service")), List.of());
-
     @TempDir
     private Path directory;
+
+    private Deployment etcd() {
+        return new Deployment(Optional.of(new UnitName("etcd.service")), List.of(), directory);
+    }
 
     private EtcdDiscovery discovery(Path proc) {
         Systemctl systemctl = new Systemctl(directory.resolve("systemctl").toString(), Duration.ofSeconds(30));
@@ -37,7 +42,7 @@ class EtcdDiscoveryTest {
     }
 
     private DiscoveryResult discover() {
-        return discovery(Path.of("/proc")).discover(ETCD);
+        return discovery(Path.of("/proc")).discover(etcd());
     }
 
     private LocalMember member() {
@@ -135,7 +140,7 @@ class EtcdDiscoveryTest {
         assertEquals(
                 List.of("cert-file"),
                 discovery(Path.of("/proc"))
-                        .readNextStart(ETCD)
+                        .readNextStart(etcd())
                         .configFile()
                         .orElseThrow()
                         .misplacedKeys());
@@ -258,12 +263,133 @@ class EtcdDiscoveryTest {
         if (variables.isPresent()) {
             writeFile("proc/42/environ", variables.get());
         }
-        return discovery(directory.resolve("proc")).discover(ETCD);
+        return discovery(directory.resolve("proc")).discover(etcd());
+    }
+
+    private static final String GENERATED = """
+            ETCD_DATA_DIR=/data
+            ETCD_LISTEN_CLIENT_URLS=https://10.9.0.1:2379
+            ETCD_TRUSTED_CA_FILE=/pki/ca.pem
+            ETCDCTL_CERT=/pki/client.pem
+            ETCDCTL_KEY=/pki/client-key.pem
+            ETCD_FORCE_NEW_CLUSTER=true
+            ETCD_AUTH_TOKEN=secret
+            """;
+
+    private static final String PREPARATION = "ExecStartPre={ path=/bin/render ; argv[]=/bin/render ; }\n";
+
+    /** Lets the agent see etcd run, and then defines the unit as stopped. */
+    private void runAndStop(String command, String variables, String properties) throws IOException {
+        writeUnit(command, 42, "ETCD_DATA_DIR=/overridden");
+        discoverRunning(List.of(command.split(" ", -1)), Optional.of(variables.replace('\n', '\0')));
+        writeUnit(command, 0, "ETCD_DATA_DIR=/overridden");
+        Files.writeString(directory.resolve("show"), properties, StandardOpenOption.APPEND);
+    }
+
+    private NextStart nextStart() throws Exception {
+        return discovery(directory.resolve("proc")).readNextStart(etcd());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"default", "conf.d/1.env"})
+    void discover_generatedFileGoneAfterStop_usesLastRunWithoutCertainty(String name) throws Exception {
+        Path file = writeFile(name, GENERATED);
+        runAndStop("/usr/bin/etcd", GENERATED, PREPARATION);
+        Files.delete(file);
+
+        LocalMember member = member();
+
+        assertEquals(
+                new SourcedValue<>(Path.of("/data"), "ETCD_DATA_DIR when etcd last ran", false),
+                member.settings().dataDirectory());
+        assertEquals(Optional.of(Path.of("/pki/ca.pem")), member.ca().map(SourcedValue::value));
+        assertEquals(Optional.of(Path.of("/pki/client.pem")), member.certificate().map(SourcedValue::value));
+        assertFalse(nextStart().isComplete());
+        assertEquals(List.of(), nextStart().errors());
+        assertFalse(nextStart().settings().isEnabled("force-new-cluster"));
+        assertFalse(Files.readString(directory.resolve("last-run.json")).contains("secret"));
+    }
+
+    @Test
+    void discover_generatedFileGoneBeforeProcess_isStillRemembered() throws Exception {
+        Path file = writeFile("default", GENERATED);
+        runAndStop("/usr/bin/etcd", GENERATED, PREPARATION);
+        Files.delete(file);
+        runAndStop("/usr/bin/etcd", GENERATED, PREPARATION);
+
+        assertFalse(nextStart().isComplete());
+    }
+
+    @Test
+    void readNextStart_generatedFileGone_keepsReadableForceNewCluster() throws Exception {
+        Path file = writeFile("default", GENERATED);
+        runAndStop("/usr/bin/etcd", GENERATED, PREPARATION);
+        Files.delete(file);
+        writeFile("conf.d/1.env", "ETCD_FORCE_NEW_CLUSTER=true\n");
+
+        assertTrue(nextStart().settings().isEnabled("force-new-cluster"));
+    }
+
+    @Test
+    void readNextStart_optionalFileAlwaysAbsent_isComplete() throws Exception {
+        runAndStop("/usr/bin/etcd", "ETCD_DATA_DIR=/overridden\n", PREPARATION);
+
+        assertTrue(nextStart().isComplete());
+        assertTrue(member().settings().isCertain());
+    }
+
+    @Test
+    void readNextStart_deletedFileThatNothingWrites_isComplete() throws Exception {
+        Path file = writeFile("default", GENERATED);
+        runAndStop("/usr/bin/etcd", GENERATED, "");
+        Files.delete(file);
+
+        assertTrue(nextStart().isComplete());
+        assertEquals(Path.of("/overridden"), nextStart().settings().dataDirectory().value());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"yes, true", "no, false"})
+    void readNextStart_absentRuntimeFile_isUnknownUnlessEtcdRanWithoutIt(String optional, boolean complete)
+            throws Exception {
+        String entry = "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=" + optional + ")\n";
+        writeUnit("/usr/bin/etcd", 0, "");
+        Files.writeString(directory.resolve("show"), entry, StandardOpenOption.APPEND);
+        assertFalse(member().settings().isCertain());
+
+        runAndStop("/usr/bin/etcd", "ETCD_DATA_DIR=/overridden\n", entry);
+
+        assertEquals(complete, nextStart().isComplete());
+        assertEquals(List.of(), nextStart().errors());
+    }
+
+    @Test
+    void discover_configFileGoneWhileRunning_doesNotFallBackOnDefaults() throws Exception {
+        String command = "/usr/bin/etcd --config-file etcd.yaml";
+        Path file = writeFile("etcd.yaml", "data-dir: /data\n");
+        runAndStop(command, "PATH=/\n", "");
+        Files.delete(file);
+        writeUnit(command, 42, "");
+
+        EtcdSettings settings = nextStart().runningSettings().orElseThrow();
+
+        assertEquals(Path.of("/data"), settings.dataDirectory().value());
+        assertFalse(settings.isCertain());
+    }
+
+    @Test
+    void discover_otherProgram_ignoresLastRun() throws Exception {
+        writeFile("default", GENERATED);
+        runAndStop("/usr/bin/etcd", GENERATED, "");
+        writeFile("default", "");
+        writeUnit("/usr/bin/docker run image", 0, "");
+
+        assertEquals(Optional.empty(), member().ca());
     }
 
     @Test
     void discover_hostCommand_replacesOnlyAWrapper() throws IOException {
-        Deployment container = new Deployment(ETCD.unit(), List.of("/opt/etcd/etcd", "--name=declared"));
+        Deployment container = new Deployment(etcd().unit(), List.of("/opt/etcd/etcd", "--name=declared"), directory);
         writeFile("default", "ETCD_DATA_DIR=/data\n");
 
         writeUnit("/usr/bin/docker run image", 0, "");

@@ -86,7 +86,7 @@ final class EtcdProcessesTest {
                         },
                         proc(),
                         Map.of())
-                .discover(new Deployment(Optional.empty(), List.of()))
+                .discover(new Deployment(Optional.empty(), List.of(), Path.of("/nonexistent")))
                 .member()
                 .map(member -> member.settings().name().value());
     }
