@@ -22,13 +22,21 @@ scenario_recover_with_config_file() {
 scenario_restart_with_generated_environment_file() {
     local pid
     select_victim && assert switch_layout generated_environment_file && pid=$(main_pid "$victim" etcd-agent) &&
-        assert exits_with 0 ctl "$victim" restart --settle 0 && assert [ "$(main_pid "$victim" etcd-agent)" = "$pid" ] &&
+        assert exits_with 0 ctl "$victim" restart --settle 0 && assert [ "$(main_pid "$victim" etcd-agent)" = "$pid" ] || return 1
+    assert restart_until_breakpoint "$victim" hook && assert kill_agent "$victim" || return 1
+    # shellcheck disable=SC2046 # split into leases
+    revoke_leases "$(other_host "$victim")" $(lock_leases "$(other_host "$victim")")
+    clear_breakpoint "$victim"
+    wait_for_background
+    assert await 30 member_is_healthy "$victim" && assert await_idle_cluster && assert remove_drop_ins "$victim" etcd.service &&
         assert stop_and_start_with_new_agent && assert start_refuses_wiped_data && assert switch_layout environment_file
 }
 
 scenario_start_with_generated_config_file() {
-    select_victim && assert switch_layout generated_config_file && assert stop_and_start_with_new_agent &&
-        assert switch_layout environment_file
+    select_victim && assert switch_layout generated_config_file && assert stop_and_start_with_new_agent || return 1
+    # As if the agent had been installed while etcd was down.
+    assert on_host "$victim" sh -c 'systemctl stop etcd && rm /var/lib/etcd-agent/last-run.json && systemctl restart etcd-agent' &&
+        assert exits_with 1 ctl "$victim" diagnose && assert output_lacks wiped && assert switch_layout environment_file
 }
 
 scenario_rescue_with_settings_from_other_unit() {
@@ -47,6 +55,13 @@ scenario_rescue_with_settings_from_other_unit() {
 scenario_start_with_unreadable_environment_file() {
     select_victim && assert switch_layout unreadable_environment_file && assert stop_and_start_with_new_agent &&
         assert switch_layout environment_file
+}
+
+scenario_recover_without_optional_environment_file() {
+    select_victim && assert add_drop_in "$victim" etcd.service '[Service]' ExecStartPre=/bin/true EnvironmentFile=-/run/etcd/env &&
+        assert switch_layout flags && assert start_refuses_wiped_data &&
+        assert on_host "$victim" rm -r "$(data_directory)/member" && assert exits_with 1 ctl "$victim" diagnose && assert output_contains wiped &&
+        assert exits_with 0 ctl "$victim" recover --yes --settle 0 && assert remove_drop_ins "$victim" etcd.service
 }
 
 scenario_recover_with_authentication() {

@@ -88,9 +88,11 @@ class ServiceDefinitionTest {
 
     @Test
     void read_commandOrServiceBeforeStart_preparesStart() throws Exception {
-        assertTrue(read("ExecStartPre={ path=/bin/cp ; argv[]=/bin/cp a b ; ignore_errors=no }\n").preparesStart());
+        assertTrue(read("ExecStartPre={ path=/bin/cp ; argv[]=/bin/cp a b ; ignore_errors=no }\n")
+                .preparesStart());
         assertTrue(read("Requires=a.service\nAfter=b.target a.service\n").preparesStart());
-        assertFalse(read("Wants=guard.service b.target\nAfter=b.target a.service\n").preparesStart());
+        assertFalse(
+                read("Wants=guard.service b.target\nAfter=b.target a.service\n").preparesStart());
     }
 
     private ServiceDefinition read(String output) throws Exception {

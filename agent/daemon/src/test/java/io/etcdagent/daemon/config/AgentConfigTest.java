@@ -101,7 +101,8 @@ class AgentConfigTest {
                         URI.create("http://127.0.0.1:2379"),
                         Optional.empty(),
                         Optional.empty(),
-                        new Deployment(Optional.of(new UnitName("etcd.service")), List.of(), Path.of("/var/lib/etcd-agent")),
+                        new Deployment(
+                                Optional.of(new UnitName("etcd.service")), List.of(), Path.of("/var/lib/etcd-agent")),
                         Duration.ofSeconds(5),
                         Duration.ofSeconds(300),
                         Duration.ofSeconds(600),

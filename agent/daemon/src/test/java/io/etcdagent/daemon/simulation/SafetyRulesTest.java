@@ -260,10 +260,7 @@ class SafetyRulesTest {
             new Rule(
                     "a harmful start is refused",
                     Simulation.HARMFUL_START,
-                    new Mutation(
-                            "operation/EtcdStarter",
-                            "!verdict.safe() &&",
-                            "false &&")),
+                    new Mutation("operation/EtcdStarter", "!verdict.safe() &&", "false &&")),
             new Rule(
                     "the preflight checks for force-new-cluster",
                     Simulation.HARMFUL_START,

@@ -341,7 +341,8 @@ final class SimulatedHost {
         AgentConfig config = platform.loadConfig().config().orElseThrow();
         PreflightReport report =
                 platform.createPreflight(config).check(MemberCache.loadView(config.stateDirectory(), time));
-        return StartSafety.judge(checkpoints.withoutExpectedFindings(report), Optional.empty()).safe();
+        return StartSafety.judge(checkpoints.withoutExpectedFindings(report), Optional.empty())
+                .safe();
     }
 
     // Power

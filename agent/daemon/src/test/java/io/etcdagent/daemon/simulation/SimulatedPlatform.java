@@ -57,8 +57,8 @@ final class SimulatedPlatform extends Platform {
 
     /** Returns the agent's configuration, based on the defaults and the discovered etcd settings. */
     ConfigReport loadConfig() {
-        Deployment deployment =
-                new Deployment(Optional.of(new UnitName(host.unit().name())), List.of(), path(SimulatedDisk.STATE_DIRECTORY));
+        Deployment deployment = new Deployment(
+                Optional.of(new UnitName(host.unit().name())), List.of(), path(SimulatedDisk.STATE_DIRECTORY));
         DiscoveryResult discovery = discover(deployment);
         AgentConfig config = new AgentConfig(
                 path("/run/etcd-agent/agent.sock"),

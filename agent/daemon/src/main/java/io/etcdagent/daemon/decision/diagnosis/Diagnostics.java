@@ -112,8 +112,10 @@ public final class Diagnostics {
                 : Optional.empty();
         boolean checkDatabase = mayBeDatabaseCrash(invocation);
         // That there is no data says nothing about a member that may keep it elsewhere.
-        Optional<DiskEvidence> disk = member.flatMap(config -> Optional.of(diskReader.read(config, etcdDown, checkDatabase))
-                .filter(found -> !found.data().isAbsent() || config.settings().dataDirectory().certain()));
+        Optional<DiskEvidence> disk =
+                member.flatMap(config -> Optional.of(diskReader.read(config, etcdDown, checkDatabase))
+                        .filter(found -> !found.data().isAbsent()
+                                || config.settings().dataDirectory().certain()));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
         return new Evidence(node, observation, member, disk, log, change, lastOperation.get(), context, skippedChecks);
     }

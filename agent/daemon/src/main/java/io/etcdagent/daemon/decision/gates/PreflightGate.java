@@ -64,14 +64,16 @@ public final class PreflightGate {
         if (blockers.isEmpty()) {
             return GateView.pass(GateId.PREFLIGHT, evidence);
         }
-        List<NextStep> steps =
-                blockers.stream().flatMap(finding -> finding.nextSteps().stream()).toList();
+        List<NextStep> steps = blockers.stream()
+                .flatMap(finding -> finding.nextSteps().stream())
+                .toList();
         boolean hard = !StartSafety.judge(report, Optional.empty()).safe();
         return fail(evidence, steps).toView(GateId.PREFLIGHT, hard, overrides);
     }
 
     private static GateResult fail(String evidence, List<NextStep> steps) {
-        Map<Boolean, List<NextStep>> partitions = steps.stream().collect(Collectors.partitioningBy(step -> step.command() == null));
+        Map<Boolean, List<NextStep>> partitions =
+                steps.stream().collect(Collectors.partitioningBy(step -> step.command() == null));
         List<NextStep> manualSteps = partitions.getOrDefault(true, List.of());
         String remedy = manualSteps.isEmpty() ? null : NextStep.join(manualSteps);
         // No retry option: pasting the override would usually leave the member down.

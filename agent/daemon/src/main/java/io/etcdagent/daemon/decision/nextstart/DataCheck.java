@@ -223,8 +223,7 @@ final class DataCheck {
     }
 
     /** Checks the data of an etcd whose settings are not all known, where it was last found. */
-    private List<PreflightFinding> checkLastKnownLocation(NextStart nextStart, Path expectedWal)
-            throws IOException {
+    private List<PreflightFinding> checkLastKnownLocation(NextStart nextStart, Path expectedWal) throws IOException {
         Optional<Path> lastKnownWal =
                 nextStart.settings().isFromLastRun() ? Optional.of(expectedWal) : locateWal(expectedWal);
         if (lastKnownWal.isEmpty()) {

@@ -122,7 +122,8 @@ public final class EtcdDiscovery {
                 reading.effectiveCommand(),
                 Optional.of(service.user().isEmpty() ? "root" : service.user()),
                 Stream.concat(
-                                reading.gaps().stream().map(gap -> known ? gap.problem().asWarning() : gap.problem()),
+                                reading.gaps().stream()
+                                        .map(gap -> known ? gap.problem().asWarning() : gap.problem()),
                                 reading.runningProblems().stream())
                         .toList());
     }
@@ -150,7 +151,10 @@ public final class EtcdDiscovery {
                 service.runsAsRoot() ? Optional.empty() : Optional.of(service.user()),
                 service.reloadNeeded() && !isReloadNeededGlobally(),
                 reading.gaps().stream().filter(Gap::fatal).map(Gap::problem).toList(),
-                reading.gaps().stream().filter(gap -> !gap.fatal()).map(Gap::problem).toList());
+                reading.gaps().stream()
+                        .filter(gap -> !gap.fatal())
+                        .map(Gap::problem)
+                        .toList());
     }
 
     /**
@@ -184,7 +188,8 @@ public final class EtcdDiscovery {
         // systemctl prints arguments without quotes, so use the running process's arguments to preserve empty
         // arguments and spaces.
         EtcdCommand command = process.filter(running -> joinArguments(running).equals(joinArguments(declared)))
-                .map(running -> new EtcdCommand(running.argv(), declared.origin(), declared.environment(), declared.script()))
+                .map(running ->
+                        new EtcdCommand(running.argv(), declared.origin(), declared.environment(), declared.script()))
                 .orElse(declared);
         List<Gap> gaps = files.gaps(process.isPresent());
         EtcdSettings next = withGaps(settings(command, directory, file), gaps);
@@ -193,16 +198,18 @@ public final class EtcdDiscovery {
         Optional<ConfigFile> runningFile =
                 process.isPresent() ? readConfigFile(unit, process.get(), directory, runningProblems) : file;
         Optional<EtcdSettings> running = process.map(found -> withGaps(
-                settings(found, directory, runningFile),
-                // The unit's environment stands in for one that the agent may not read.
-                found.environment().equals(declared.environment()) ? gaps : List.of()).withSources(next));
+                        settings(found, directory, runningFile),
+                        // The unit's environment stands in for one that the agent may not read.
+                        found.environment().equals(declared.environment()) ? gaps : List.of())
+                .withSources(next));
 
         EtcdSettings effective = running.orElse(next);
         EtcdCommand effectiveCommand = process.orElse(command);
         LastRun known = saved.orElse(LastRun.NONE).of(unitCommand.program());
         if (service.mainPid() != 0) {
             // The process may still have its settings from a file that is gone, as at the beginning of a stop.
-            boolean explained = running.filter(found -> found.findChanges(next).isEmpty()).isPresent();
+            boolean explained =
+                    running.filter(found -> found.findChanges(next).isEmpty()).isPresent();
             known = known.withFiles(files.existing(), /* keepOthers= */ !explained)
                     .withSettings(effective, effectiveCommand);
             if (!saved.equals(Optional.of(known))) {

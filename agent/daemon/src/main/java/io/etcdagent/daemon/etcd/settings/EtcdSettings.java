@@ -98,7 +98,8 @@ public final class EtcdSettings {
         command.flags()
                 .forEach((flag, value) ->
                         values.put(flag, new SourcedValue<>(value, "--" + flag + " " + command.origin())));
-        return new EtcdSettings(values, workingDirectory, !command.isEtcd(), command.isEtcd() ? null : command.program(), false);
+        return new EtcdSettings(
+                values, workingDirectory, !command.isEtcd(), command.isEtcd() ? null : command.program(), false);
     }
 
     /** Returns the flag name for a variable. */
@@ -146,7 +147,9 @@ public final class EtcdSettings {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
         result.replaceAll((name, current) -> {
             SourcedValue<String> defined = definition.values.get(name);
-            return defined != null && defined.value().equals(current.value()) ? new SourcedValue<>(current.value(), defined.source(), current.certain()) : current;
+            return defined != null && defined.value().equals(current.value())
+                    ? new SourcedValue<>(current.value(), defined.source(), current.certain())
+                    : current;
         });
         return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, fromLastRun);
     }

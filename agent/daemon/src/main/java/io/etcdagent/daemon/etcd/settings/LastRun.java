@@ -81,7 +81,8 @@ public record LastRun(String program, List<String> files, Map<String, String> va
         settings.names().stream()
                 .filter(name -> isRemembered(name) && settings.isSet(name))
                 .forEach(name -> current.put(
-                        EtcdSettings.variable(name), settings.get(name).orElseThrow().value()));
+                        EtcdSettings.variable(name),
+                        settings.get(name).orElseThrow().value()));
         ETCDCTL_VARIABLES.forEach(name -> command.variable(name).ifPresent(value -> current.put(name, value.value())));
         return new LastRun(program, files, current);
     }

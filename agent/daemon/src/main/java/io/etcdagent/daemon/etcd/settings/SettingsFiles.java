@@ -182,7 +182,8 @@ final class SettingsFiles {
 
     /** A file on a disk was deleted for good unless the start runs something that could write it again. */
     private boolean mayBeWrittenAtStart(MissingFile file) {
-        boolean existed = lastRun.filter(run -> run.files().contains(file.path().toString())).isPresent();
+        boolean existed = lastRun.filter(run -> run.files().contains(file.path().toString()))
+                .isPresent();
         if (VOLATILE_DIRECTORIES.stream().anyMatch(file.path()::startsWith)) {
             return existed || lastRun.isEmpty() || file.error().isPresent();
         }

@@ -32,7 +32,10 @@ final class PreflightGateTest {
 
         assertEquals(passes, PreflightGate.checkRestart(report, Set.of()).passed());
         assertEquals(restarts, PreflightGate.checkRestart(report, overrides).passed());
-        assertEquals(restarts, PreflightGate.checkStart(StartSafety.judge(report, Optional.empty())).passed());
+        assertEquals(
+                restarts,
+                PreflightGate.checkStart(StartSafety.judge(report, Optional.empty()))
+                        .passed());
         assertEquals(
                 recovers,
                 PreflightGate.checkReplacement(report, OperationKind.RECOVER, overrides)

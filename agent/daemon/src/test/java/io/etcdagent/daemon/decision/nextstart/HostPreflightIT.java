@@ -357,7 +357,12 @@ final class HostPreflightIT {
         PreflightReport report = check(view);
         assertEquals(
                 List.of(expected != Effect.NONE, expected.compareTo(Effect.PROVEN) >= 0, expected == Effect.UNSAFE),
-                Stream.of(report.restartBlockers(), report.provenBlockers(), report.findings().stream().filter(PreflightFinding::blocksStart).toList())
+                Stream.of(
+                                report.restartBlockers(),
+                                report.provenBlockers(),
+                                report.findings().stream()
+                                        .filter(PreflightFinding::blocksStart)
+                                        .toList())
                         .map(blockers -> !blockers.isEmpty())
                         .toList(),
                 report::toString);

@@ -20,8 +20,11 @@ final class StartSafetyTest {
 
     private static final ClusterView WITH_QUORUM =
             ClusterFixture.withLeader(3, 2).unreachable(1).cluster();
-    private static final ClusterView WITHOUT_QUORUM =
-            ClusterFixture.withLeader(3, 2).unreachable(1).unreachable(2).unreachable(3).cluster();
+    private static final ClusterView WITHOUT_QUORUM = ClusterFixture.withLeader(3, 2)
+            .unreachable(1)
+            .unreachable(2)
+            .unreachable(3)
+            .cluster();
 
     private static StartVerdict judge(ClusterView cluster, Data data, Level uniqueWrites) {
         return StartSafety.judge(

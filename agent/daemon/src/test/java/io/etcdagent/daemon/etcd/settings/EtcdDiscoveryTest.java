@@ -303,7 +303,8 @@ class EtcdDiscoveryTest {
                 new SourcedValue<>(Path.of("/data"), "ETCD_DATA_DIR when etcd last ran", false),
                 member.settings().dataDirectory());
         assertEquals(Optional.of(Path.of("/pki/ca.pem")), member.ca().map(SourcedValue::value));
-        assertEquals(Optional.of(Path.of("/pki/client.pem")), member.certificate().map(SourcedValue::value));
+        assertEquals(
+                Optional.of(Path.of("/pki/client.pem")), member.certificate().map(SourcedValue::value));
         assertFalse(nextStart().isComplete());
         assertEquals(List.of(), nextStart().errors());
         assertFalse(nextStart().settings().isEnabled("force-new-cluster"));
@@ -345,7 +346,8 @@ class EtcdDiscoveryTest {
         Files.delete(file);
 
         assertTrue(nextStart().isComplete());
-        assertEquals(Path.of("/overridden"), nextStart().settings().dataDirectory().value());
+        assertEquals(
+                Path.of("/overridden"), nextStart().settings().dataDirectory().value());
     }
 
     @ParameterizedTest

@@ -44,7 +44,20 @@ class DefinitionCacheTest {
         List<String> none = List.of();
         List<String> files = List.of(root.resolve(unitFile).toString());
         return new ServiceDefinition(
-                unit, "loaded", none, List.of(), none, none, false, process.pid(), "", "", none, "", files, reloadNeeded);
+                unit,
+                "loaded",
+                none,
+                List.of(),
+                none,
+                none,
+                false,
+                process.pid(),
+                "",
+                "",
+                none,
+                "",
+                files,
+                reloadNeeded);
     }
 
     private void fill() throws Exception {
