@@ -145,13 +145,16 @@ groups:
           command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#a-member-is-sick"
 
+      # An alarm is matched through the agents that report it, because it may name no member (ID 0).
       - alert: EtcdClusterDegraded
         expr: >-
           max by (cluster_id) (etcd_agent_cluster_verdict{verdict="degraded"}
           * on (job, instance) group_left (cluster_id) etcd_agent_node_info) == 1
           unless on (cluster_id) etcd_agent:node_broken
           unless on (cluster_id) ALERTS{alertstate="firing",alertname="EtcdDatabaseFull"}
-          unless on (cluster_id) (etcd_agent:node_info and on (member_id) ALERTS{alertstate="firing",alertname=~"EtcdAlarm|EtcdMemberSick"})
+          unless on (cluster_id) (etcd_agent:node_info and on (member_id) ALERTS{alertstate="firing",alertname="EtcdMemberSick"})
+          unless on (cluster_id) (etcd_agent:node_info
+          and on (job, instance) (etcd_agent_alarm and on (member_id, alarm) ALERTS{alertstate="firing",alertname="EtcdAlarm"}))
         for: 15m
         labels: { severity: warning }
         annotations:

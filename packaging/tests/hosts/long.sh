@@ -13,7 +13,7 @@ scenario_rollout_pauses_on_start_failure() {
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
         assert output_contains unit-active && assert output_contains settings-rejected && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused || return 1
-    alerts_fire EtcdNodeUnavailable || return 1
+    alerts_fire EtcdOperationFailed EtcdNodeUnavailable || return 1
     # The rollout is stored in etcd, so it omits log excerpts. Only the member's local agent shows them.
     assert exits_with 1 ctl "$follower" diagnose && assert output_contains banana || return 1
     # The agent keeps retrying, so fixing the cause is enough.
