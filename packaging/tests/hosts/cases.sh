@@ -292,7 +292,7 @@ END
     expect_config_output "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
     expect_no_config_match "does not report etcd's defaults" 'etcd: name +default|advertises only'
     on_host host1 systemctl stop etcd
-    expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +unknown .*unless /opt/etcd sets it'
+    expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +unknown .*when etcd last ran'
     expect_no_config_match "does not assume the default name" 'etcd: name +default'
 }
 

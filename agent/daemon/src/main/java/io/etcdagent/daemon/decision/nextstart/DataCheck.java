@@ -224,8 +224,11 @@ final class DataCheck {
 
     /** Checks the data of an etcd whose settings are not all known, where it was last found. */
     private List<PreflightFinding> checkLastKnownLocation(NextStart nextStart, Path expectedWal) throws IOException {
+        // A wrapper may override the location that its settings show.
         Optional<Path> lastKnownWal =
-                nextStart.settings().isFromLastRun() ? Optional.of(expectedWal) : locateWal(expectedWal);
+                nextStart.settings().isFromLastRun() && nextStart.command().isEtcd()
+                        ? Optional.of(expectedWal)
+                        : locateWal(expectedWal);
         if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }

@@ -208,18 +208,19 @@ public final class EtcdDiscovery {
         LastRun known = saved.orElse(LastRun.NONE).of(unitCommand.program());
         if (service.mainPid() != 0) {
             // The process may still have its settings from a file that is gone, as at the beginning of a stop.
-            boolean explained =
-                    running.filter(found -> found.findChanges(next).isEmpty()).isPresent();
-            known = known.withFiles(files.existing(), /* keepOthers= */ !explained)
-                    .withSettings(effective, effectiveCommand);
+            boolean unexplained =
+                    running.filter(found -> !found.findChanges(next).isEmpty()).isPresent();
+            known = known.withFiles(files.existing(), /* keepOthers= */ unexplained)
+                    .withSettings(effective, effectiveCommand, files.overridden());
             if (!saved.equals(Optional.of(known))) {
                 known.save(deployment.stateDirectory());
             }
         }
+        LastRun lastRun = known;
         return new Reading(
                 command,
                 // Beside a running process, the readable settings show what is about to change.
-                process.isPresent() ? next : known.complete(next),
+                process.isPresent() ? next : lastRun.complete(next, findLiteralFlags(command, service, deployment)),
                 file,
                 gaps,
                 new NextStart.Sources(
@@ -227,9 +228,23 @@ public final class EtcdDiscovery {
                         files.environmentFiles(),
                         runningFile,
                         Optional.of(unitCommand).filter(wrapper -> !wrapper.isEtcd())),
-                running.map(known::complete),
-                effective.isCertain() ? effectiveCommand : known.complete(effectiveCommand),
+                running.map(found -> lastRun.complete(found, Map.of())),
+                effective.isCertain() ? effectiveCommand : lastRun.complete(effectiveCommand),
                 runningProblems);
+    }
+
+    /** Returns for each flag whether its value was written out, rather than expanded from a variable. */
+    private static Map<String, Boolean> findLiteralFlags(
+            EtcdCommand command, ServiceDefinition service, Deployment deployment) {
+        List<String> words = Stream.concat(service.command().stream(), deployment.hostCommand().stream())
+                .map(word -> word.replace("\"", ""))
+                .toList();
+        Map<String, Boolean> literal = new HashMap<>();
+        command.flags()
+                .forEach((flag, value) -> literal.put(
+                        flag,
+                        words.stream().anyMatch(word -> word.equals(value) || word.endsWith(flag + "=" + value))));
+        return literal;
     }
 
     private static EtcdSettings withGaps(EtcdSettings settings, List<Gap> gaps) {

@@ -23,13 +23,14 @@ import org.slf4j.LoggerFactory;
  * @param program the program of the unit's command. The settings say nothing about another one
  * @param files the environment files and the config file that existed
  * @param variables the settings, as environment variables; empty if they were unknown then too
+ * @param overridden the assignments, as {@code NAME=VALUE}, that a later source has or may have overridden
  */
 @Json
-public record LastRun(String program, List<String> files, Map<String, String> variables) {
+public record LastRun(String program, List<String> files, Map<String, String> variables, List<String> overridden) {
 
     private static final Logger log = LoggerFactory.getLogger(LastRun.class);
 
-    static final LastRun NONE = new LastRun("", List.of(), Map.of());
+    static final LastRun NONE = new LastRun("", List.of(), Map.of(), List.of());
 
     private static final String ORIGIN = " when etcd last ran";
 
@@ -64,16 +65,16 @@ public record LastRun(String program, List<String> files, Map<String, String> va
 
     /** Returns what this run says about a unit that now has the given program. */
     LastRun of(String currentProgram) {
-        return currentProgram.equals(program) ? this : new LastRun(currentProgram, files, Map.of());
+        return currentProgram.equals(program) ? this : new LastRun(currentProgram, files, Map.of(), List.of());
     }
 
     LastRun withFiles(List<String> existing, boolean keepOthers) {
         Stream<String> all = Stream.concat(existing.stream(), keepOthers ? files.stream() : Stream.empty());
-        return new LastRun(program, all.distinct().sorted().toList(), variables);
+        return new LastRun(program, all.distinct().sorted().toList(), variables, overridden);
     }
 
     /** Returns a copy with the settings of a running etcd, unless they are not certain. */
-    LastRun withSettings(EtcdSettings settings, EtcdCommand command) {
+    LastRun withSettings(EtcdSettings settings, EtcdCommand command, List<String> overriddenAssignments) {
         if (!settings.isCertain()) {
             return this;
         }
@@ -84,7 +85,14 @@ public record LastRun(String program, List<String> files, Map<String, String> va
                         EtcdSettings.variable(name),
                         settings.get(name).orElseThrow().value()));
         ETCDCTL_VARIABLES.forEach(name -> command.variable(name).ifPresent(value -> current.put(name, value.value())));
-        return new LastRun(program, files, current);
+        return new LastRun(
+                program,
+                files,
+                current,
+                overriddenAssignments.stream()
+                        .filter(assignment -> assignment.startsWith("ETCD_")
+                                && isRemembered(EtcdSettings.flag(assignment.substring(0, assignment.indexOf('=')))))
+                        .toList());
     }
 
     /** force-new-cluster is meant for one start, so it says nothing about the next. */
@@ -93,20 +101,26 @@ public record LastRun(String program, List<String> files, Map<String, String> va
     }
 
     /**
-     * Completes settings that are not certain. The remembered values also replace those that could be read, which the
-     * missing source may override: Debian's unit has a data directory of its own.
+     * Completes settings that are not certain. A value that could be read is kept, because it may have been edited since,
+     * unless the missing source overrode it at the last run: Debian's unit has a data directory of its own.
+     *
+     * @param literalFlags for each flag of the command, whether it is free of variables, which the missing source may set
      */
-    EtcdSettings complete(EtcdSettings settings) {
+    EtcdSettings complete(EtcdSettings settings, Map<String, Boolean> literalFlags) {
         if (settings.isCertain() || variables.isEmpty()) {
             return settings;
         }
         Map<String, SourcedValue<String>> values = new LinkedHashMap<>();
-        settings.names().stream()
-                .filter(name -> !isRemembered(name) && settings.isSet(name))
-                .forEach(name -> values.put(name, settings.get(name).orElseThrow()));
         variables.keySet().stream()
                 .filter(variable -> variable.startsWith("ETCD_"))
                 .forEach(variable -> values.put(EtcdSettings.flag(variable), value(variable)));
+        settings.names().stream().filter(settings::isSet).forEach(name -> {
+            SourcedValue<String> readable = settings.get(name).orElseThrow();
+            boolean wasOverridden = overridden.contains(EtcdSettings.variable(name) + "=" + readable.value());
+            if (!isRemembered(name) || literalFlags.getOrDefault(name, !wasOverridden)) {
+                values.put(name, readable);
+            }
+        });
         return settings.fromLastRun(values);
     }
 

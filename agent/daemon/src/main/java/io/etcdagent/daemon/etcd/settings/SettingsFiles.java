@@ -43,6 +43,7 @@ final class SettingsFiles {
     private final Optional<LastRun> lastRun;
     private final Set<String> existing = new TreeSet<>();
     private final List<Path> environmentFiles = new ArrayList<>();
+    private final Set<String> overridden = new TreeSet<>();
     private final List<MissingFile> missing = new ArrayList<>();
     private final List<Gap> unreadable = new ArrayList<>();
 
@@ -66,7 +67,9 @@ final class SettingsFiles {
                     environmentFiles.add(file);
                 }
                 try {
-                    EtcdDiscovery.putVariables(environment, file, EnvironmentFile.read(file, processEnvironment));
+                    Map<String, String> content = EnvironmentFile.read(file, processEnvironment);
+                    noteOverridden(environment, content.keySet());
+                    EtcdDiscovery.putVariables(environment, file, content);
                     existing.add(file.toString());
                 } catch (NoSuchFileException e) {
                     ConfigProblem error = ConfigProblem.blocking(
@@ -74,6 +77,7 @@ final class SettingsFiles {
                     missing.add(new MissingFile(file, optional ? Optional.empty() : Optional.of(error)));
                 } catch (IOException e) {
                     existing.add(file.toString());
+                    noteOverridden(environment, environment.keySet());
                     unreadable.add(new Gap(file, false, describe(file, e)));
                 }
             }
@@ -92,6 +96,19 @@ final class SettingsFiles {
                 "in ExecStart of " + service.unit(),
                 environment,
                 !argv.isEmpty() && EtcdCommand.isScript(Path.of(argv.get(0))));
+    }
+
+    private void noteOverridden(Map<String, SourcedValue<String>> environment, Set<String> names) {
+        environment.forEach((name, earlier) -> {
+            if (names.contains(name)) {
+                overridden.add(name + "=" + earlier.value());
+            }
+        });
+    }
+
+    /** Returns the assignments, as {@code NAME=VALUE}, that a later file overrides or may override. */
+    List<String> overridden() {
+        return List.copyOf(overridden);
     }
 
     private static boolean isGlob(EnvironmentFileEntry entry) {
@@ -172,7 +189,8 @@ final class SettingsFiles {
                         false,
                         ConfigProblem.warning(
                                 file.path() + " does not exist, but may be written when " + service.unit() + " starts",
-                                "To let the agent replace this member's data, create the file as the start would")));
+                                "To let the agent replace this member's data, stop " + service.unit()
+                                        + " and create the file as its start would")));
             } else {
                 file.error().ifPresent(error -> gaps.add(new Gap(file.path(), true, error)));
             }
@@ -185,7 +203,7 @@ final class SettingsFiles {
         boolean existed = lastRun.filter(run -> run.files().contains(file.path().toString()))
                 .isPresent();
         if (VOLATILE_DIRECTORIES.stream().anyMatch(file.path()::startsWith)) {
-            return existed || lastRun.isEmpty() || file.error().isPresent();
+            return existed || file.error().isPresent() || (lastRun.isEmpty() && service.preparesStart());
         }
         return existed && service.preparesStart();
     }

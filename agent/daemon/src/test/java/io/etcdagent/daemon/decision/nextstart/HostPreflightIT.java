@@ -771,7 +771,8 @@ final class HostPreflightIT {
         variables.clear();
         assertFindings(NO_DATA);
 
-        unitProperties = "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=yes)";
+        unitProperties =
+                "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=yes)\nExecStartPre={ path=/bin/render }";
         assertFindings(NOT_CHECKED);
     }
 

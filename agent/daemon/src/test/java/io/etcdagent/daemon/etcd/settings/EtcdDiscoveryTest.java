@@ -331,6 +331,26 @@ class EtcdDiscoveryTest {
         assertTrue(nextStart().settings().isEnabled("force-new-cluster"));
     }
 
+    @ParameterizedTest
+    @CsvSource({
+        "/usr/bin/etcd --data-dir=/edited, '', /edited",
+        "/usr/bin/etcd, ETCD_DATA_DIR=/edited, /edited",
+        "/usr/bin/etcd --data-dir=${BASE}/data, '', /base/data"
+    })
+    void readNextStart_generatedFileGone_keepsOnlyEditedLocation(String command, String variable, String expected)
+            throws Exception {
+        writeFile("default", "ETCD_DATA_DIR=/base/data\n");
+        Path file = writeFile("conf.d/1.env", "BASE=/base\n");
+        runAndStop("/usr/bin/etcd", "ETCD_DATA_DIR=/base/data\n", "");
+        Files.delete(file);
+        writeFile("default", variable + "\n");
+        writeUnit(command, 0, "");
+        Files.writeString(directory.resolve("show"), PREPARATION, StandardOpenOption.APPEND);
+
+        assertFalse(nextStart().isComplete());
+        assertEquals(Path.of(expected), nextStart().settings().dataDirectory().value());
+    }
+
     @Test
     void readNextStart_optionalFileAlwaysAbsent_isComplete() throws Exception {
         runAndStop("/usr/bin/etcd", "ETCD_DATA_DIR=/overridden\n", PREPARATION);
@@ -354,7 +374,7 @@ class EtcdDiscoveryTest {
     @CsvSource({"yes, true", "no, false"})
     void readNextStart_absentRuntimeFile_isUnknownUnlessEtcdRanWithoutIt(String optional, boolean complete)
             throws Exception {
-        String entry = "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=" + optional + ")\n";
+        String entry = "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=" + optional + ")\n" + PREPARATION;
         writeUnit("/usr/bin/etcd", 0, "");
         Files.writeString(directory.resolve("show"), entry, StandardOpenOption.APPEND);
         assertFalse(member().settings().isCertain());
