@@ -29,6 +29,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,6 +56,8 @@ public final class PinnedPath implements Closeable {
 
     /** Exceeds the longest tick of the clock that the kernel takes a ctime from, which is 10 ms. */
     private static final Duration TICK_DELAY = Duration.ofMillis(20);
+
+    private static final Pattern MAGIC_LINK = Pattern.compile("/proc/\\d+/(?:root|fd/\\d+)");
 
     private static final String LINK_ATTRIBUTES = "unix:uid,ino,ctime";
 
@@ -154,7 +157,7 @@ public final class PinnedPath implements Closeable {
 
     /** Only the kernel can follow these links to a directory, such as a pinned one: their text is a mere description. */
     private static boolean isMagicLink(Path link) {
-        return link.toString().matches("/proc/\\d+/(root|fd/\\d+)") && Files.isDirectory(link);
+        return MAGIC_LINK.matcher(link.toString()).matches() && Files.isDirectory(link);
     }
 
     /**
@@ -215,8 +218,12 @@ public final class PinnedPath implements Closeable {
 
     /** Returns the first directory in which another user can replace the next name of a path without links. */
     private static Optional<Path> findExposed(Path resolved) throws IOException {
-        Path directory = Path.of("/");
-        for (Path name : resolved) {
+        // What is above a pinned directory does not matter. In an unprivileged container, /proc is not even root's.
+        Path directory = resolved;
+        while (directory.getNameCount() > 0 && !isMagicLink(directory)) {
+            directory = Objects.requireNonNull(directory.getParent());
+        }
+        for (Path name : names(resolved).subList(directory.getNameCount(), resolved.getNameCount())) {
             if (!Files.isDirectory(directory)) {
                 // Only root can change that, so the operation on the path fails with the usual error.
                 return Optional.empty();

@@ -50,7 +50,8 @@ public final class UnmanagedUnit implements EtcdUnit, RescueTimer {
     public UnitState state() throws UnitException {
         long pid = processId.getAsLong();
         if (pid == 0) {
-            throw new UnitException("no etcd process is running in this host's network");
+            throw new UnitException(
+                    "no etcd process of root, or in a container of root, is running in this host's network");
         }
         return new UnitState(
                 UnitState.ActiveState.ACTIVE,
