@@ -313,4 +313,32 @@ class RollbackSimulationTest {
                     cluster.advice(cluster.host3).get(0).command());
         });
     }
+
+    /** The elections between the snapshot and the restore make the restored cluster reuse their terms. */
+    @Test
+    void advice_stoppedMemberHasFollowedRestoredCluster_doesNotRebuildFromItFirst() {
+        simulate(3, cluster -> {
+            List<SimulatedHost> hosts = cluster.fixture.hosts;
+            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
+            cluster.stop(cluster.host3);
+            for (int i = 0; i < 5; i++) {
+                hosts.subList(0, 2).forEach(cluster::stop);
+                hosts.subList(0, 2).forEach(host -> host.unit().startManually());
+                cluster.fixture.settle();
+            }
+            cluster.writeAndStop();
+            cluster.stop(cluster.host2);
+            cluster.host1.restoreDataVolume(image1);
+            cluster.host2.restoreDataVolume(image2);
+            hosts.forEach(host -> host.unit().startManually());
+            cluster.waitForAgents();
+            cluster.write(cluster.host2, 50);
+            cluster.stop(cluster.host3);
+
+            assertEquals(
+                    "etcd-agentctl accept-rollback",
+                    cluster.advice(cluster.host3).get(0).command());
+        });
+    }
 }

@@ -512,10 +512,11 @@ public final class RepairPlanner {
 
     private Plan resolveLostWrites() {
         NextStep accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
-        if (state.uniqueWrites().level() == Level.CERTAIN) {
+        if (canKeepUniqueWrites()) {
             return keepLocalWritesOr(accept.withPurpose("To give them up and continue with the restored data instead"));
         }
-        if (target.mayLackLocalWrites() && state.data() == Data.USABLE) {
+        if (state.uniqueWrites().level() == Level.CERTAIN
+                || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, accept).or(keepLocalWrites());
         }
         List<Member> down =
@@ -524,6 +525,11 @@ public final class RepairPlanner {
                 ? Plan.of(RepairAction.ACCEPT_ROLLBACK, accept)
                 : diagnose("To see whether the missing writes still exist", down)
                         .or(accept);
+    }
+
+    /** Keeping them begins with an outage, which is in vain if the rebuild then rejects the data. */
+    private boolean canKeepUniqueWrites() {
+        return state.uniqueWrites().level() == Level.CERTAIN && state.data() != Data.DAMAGED;
     }
 
     /** This host may have the only copy of acknowledged writes, so the step that gives them up comes last. */
@@ -648,7 +654,7 @@ public final class RepairPlanner {
                 ? Plan.of(RepairAction.JOIN, withConsent(join))
                 : Plan.of(RepairAction.RECOVER, withConsent(Steps.RECOVER));
         // Unlike a removal or a successor, a rollback of the others that no agent has noticed was nobody's decision.
-        if (state.uniqueWrites().level() == Level.CERTAIN && state.membership() == Membership.LISTED && !needsJoin()) {
+        if (canKeepUniqueWrites() && state.membership() == Membership.LISTED && !needsJoin()) {
             return keepLocalWritesOr(withConsent(Steps.RECOVER));
         }
         // Reinstalled hosts bootstrap an empty cluster, which looks like a successor.

@@ -114,13 +114,15 @@ public record UniqueWrites(Level level, String evidence) {
     private static UniqueWrites compareLogs(DataContents data, boolean stopped, Target target) {
         ClusterView cluster = target.view();
         long lastTerm = data.log().map(WalWrites::lastTerm).orElse(0L);
+        long term = target.max(MemberStatus::raftTerm);
         // The cluster soon overtakes the writes that it has lost, so this compares with its position when the loss was
-        // found. A member that has followed it since has entries of a later term, unless the lost term was reused.
+        // found. A log that has followed the cluster since then ends in one of the terms that it has had since then.
         Loss loss = cluster.dataLoss().lostWrites().orElse(null);
         if (loss != null
                 && cluster.mayLackLocalWrites()
                 && data.commitIndex() > loss.actual().index()
-                && lastTerm <= loss.expected().term()) {
+                && data.log().isPresent()
+                && (lastTerm < loss.actual().term() || lastTerm > term)) {
             return certain("it has committed index " + data.commitIndex() + ", and the cluster went back to "
                     + loss.actual().index());
         }
@@ -133,7 +135,6 @@ public record UniqueWrites(Level level, String evidence) {
         if (cluster.mayLackLocalWrites()) {
             return possible("the other members have lost acknowledged writes");
         }
-        long term = target.max(MemberStatus::raftTerm);
         if (lastTerm > term) {
             return possible("its log has entries of a later term");
         }
