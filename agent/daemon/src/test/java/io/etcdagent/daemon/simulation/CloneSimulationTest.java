@@ -18,6 +18,7 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RepairAction;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
@@ -158,6 +159,63 @@ class CloneSimulationTest {
             assertTrue(cluster.peer.assess().orElseThrow().disruption().isPresent());
             assertTrue(clone.storedMarks().map(marks -> marks.memberId()).isEmpty());
             cluster.run(cluster.original, START, OperationState.SUCCEEDED);
+        });
+    }
+
+    @Test
+    void clone_startedByHand_doesNotReportOriginalAsRolledBack() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            SimulatedHost clone = cluster.createClone(UnaryOperator.identity(), true);
+            clone.unit().startManually();
+            cluster.fixture.settle();
+
+            assertEquals(Optional.empty(), cluster.fixture.submit(clone, LEAVE));
+            assertEquals(
+                    Optional.of(DiagnosisId.CLONED_HOST),
+                    clone.assess().orElseThrow().failure());
+            clone.unit().stopManually();
+            cluster.fixture.settle();
+            assertEquals(
+                    Map.of(), cluster.peer.assess().orElseThrow().cluster().rolledBackMembers());
+        });
+    }
+
+    @Test
+    void clone_clusterIsLost_rebuildsIt() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            SimulatedHost clone = cluster.createClone(UnaryOperator.identity(), true);
+            cluster.fixture.hosts.forEach(SimulatedHost::powerOff);
+            cluster.fixture.settle();
+
+            cluster.run(
+                    clone,
+                    OperationRequest.of(OperationKind.REBUILD)
+                            .withAcceptLoss(List.of("host1", "host2", "host3", "clone")),
+                    OperationState.SUCCEEDED);
+
+            assertEquals(
+                    Assessment.ProcessState.SERVING, clone.assess().orElseThrow().process());
+        });
+    }
+
+    @Test
+    void copy_memberIsMovedToIt_startsAfterMemberUpdate() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.original.unit().stopManually();
+            cluster.original.powerOff();
+            SimulatedHost moved = cluster.createClone(UnaryOperator.identity(), true);
+            assertEquals(Optional.empty(), cluster.fixture.submit(moved, START));
+
+            new Shell(scheduler, cluster.fixture.etcd, (host, command) -> outcome -> {})
+                    .run(
+                            cluster.peer,
+                            "etcdctl member update " + cluster.originalId.hex() + " --peer-urls=http://clone:2380");
+            cluster.fixture.settle();
+
+            cluster.run(moved, START, OperationState.SUCCEEDED);
         });
     }
 
