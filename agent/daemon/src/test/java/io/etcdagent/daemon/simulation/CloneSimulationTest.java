@@ -20,6 +20,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
 
@@ -50,11 +51,17 @@ class CloneSimulationTest {
 
         /** Returns a host with the original's data, on which etcd is stopped. */
         private SimulatedHost createClone(UnaryOperator<NodeSettings> change, boolean withAgentFiles) {
+            return createClone(change, withAgentFiles, clone -> {});
+        }
+
+        private SimulatedHost createClone(
+                UnaryOperator<NodeSettings> change, boolean withAgentFiles, Consumer<SimulatedHost> preparation) {
             SimulatedHost clone = SimulatedHost.createSpare(
                     fixture.scheduler,
                     fixture.etcd,
                     NodeSettings.of("clone", List.of("clone")).withToken(RepairFixture.TOKEN));
             clone.unit().setEnabled(false);
+            preparation.accept(clone);
             clone.changeSettings(settings -> change.apply(
                     settings.withInitialCluster(original.unit().settings().initialCluster())));
             if (withAgentFiles) {
@@ -163,6 +170,38 @@ class CloneSimulationTest {
     }
 
     @Test
+    void clone_resolvesNameOfOriginalToItself_isRecognized() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            SimulatedHost clone = cluster.createClone(
+                    UnaryOperator.identity(), true, host -> host.sockets().addAlias("host2"));
+
+            cluster.assertRecognized(clone, RepairAction.JOIN);
+        });
+    }
+
+    @Test
+    void clone_sameNameAndStartedAtBoot_isRecognizedOnceStopped() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            SimulatedHost clone = cluster.createClone(
+                    settings -> settings.withName("host2"),
+                    true,
+                    host -> host.unit().setEnabled(true));
+            cluster.fixture.submit(clone, LEAVE);
+            cluster.fixture.awaitIdle(clone);
+            cluster.assertOriginalListed();
+
+            clone.unit().stopManually();
+            cluster.fixture.settle();
+
+            assertEquals(
+                    Optional.of(DiagnosisId.CLONED_HOST),
+                    clone.assess().orElseThrow().failure());
+        });
+    }
+
+    @Test
     void clone_startedByHand_doesNotReportOriginalAsRolledBack() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
@@ -176,8 +215,7 @@ class CloneSimulationTest {
                     clone.assess().orElseThrow().failure());
             clone.unit().stopManually();
             cluster.fixture.settle();
-            assertEquals(
-                    Map.of(), cluster.peer.assess().orElseThrow().cluster().rolledBackMembers());
+            assertEquals(Map.of(), cluster.peer.assess().orElseThrow().cluster().rolledBackMembers());
         });
     }
 
@@ -196,7 +234,8 @@ class CloneSimulationTest {
                     OperationState.SUCCEEDED);
 
             assertEquals(
-                    Assessment.ProcessState.SERVING, clone.assess().orElseThrow().process());
+                    Assessment.ProcessState.SERVING,
+                    clone.assess().orElseThrow().process());
         });
     }
 

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.client.PeerListener;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -35,17 +36,28 @@ final class SimulatedSockets extends Network {
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
     private final String host;
-    private boolean behindNat;
+    private final Set<String> addresses = new HashSet<>();
 
     SimulatedSockets(Scheduler scheduler, SimulatedEtcd etcd, String host) {
         this.scheduler = scheduler;
         this.etcd = etcd;
         this.host = host;
+        addresses.add(host);
     }
 
-    /** Keeps the agent from binding the address at which the other hosts reach this one, as NAT does. */
+    /** Takes away the address at which the other hosts reach this one, as NAT does. */
     void hideAddress() {
-        behindNat = true;
+        addresses.remove(host);
+    }
+
+    /** Makes a name seem to belong to this host, as an entry for a loopback address in /etc/hosts does. */
+    void addAlias(String name) {
+        addresses.add(name);
+    }
+
+    @Override
+    public boolean isLocal(URI url) {
+        return addresses.contains(url.getHost());
     }
 
     @Override
@@ -87,9 +99,6 @@ final class SimulatedSockets extends Network {
 
     @Override
     public void checkBind(URI listenUrl, boolean checkPort) throws IOException {
-        if (behindNat || !listenUrl.getHost().equals(host)) {
-            throw new IOException("Cannot listen on " + listenUrl + ": Cannot assign requested address");
-        }
         if (checkPort && etcd.network().findPeerListener(listenUrl).isPresent()) {
             throw new IOException("Cannot listen on " + listenUrl + ": Address already in use");
         }

@@ -18,7 +18,6 @@ import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -38,7 +37,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.regex.Pattern;
 
 /** The gates for adding this host to a cluster, optionally in place of one of its members. */
 public final class JoinGates {
@@ -68,8 +66,6 @@ public final class JoinGates {
             hard(GateId.PEER_CONNECTIVITY, JoinGates::peerConnectivity),
             hard(GateId.DATA_DIRECTORY, context -> RecoverGates.dataDirectory(context.data())),
             hard(GateId.DISK_SPACE, context -> RecoverGates.diskSpace(context.data())));
-
-    private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]");
 
     private static final NextStep LEAVE_FIRST = Steps.LEAVE.withPurpose("To move it to another cluster, first run");
 
@@ -406,15 +402,15 @@ public final class JoinGates {
         }
         List<Member> others = context.remainingMembers().all();
         List<Member> loopbackMembers = others.stream()
-                .filter(member -> isLoopbackOrWildcard(member.peerUrls()))
+                .filter(member -> EtcdSettings.isLoopbackOrWildcard(member.peerUrls()))
                 .toList();
-        if (isLoopbackOrWildcard(local.peerUrls()) && loopbackMembers.size() < others.size()) {
+        if (EtcdSettings.isLoopbackOrWildcard(local.peerUrls()) && loopbackMembers.size() < others.size()) {
             return fail(
                     "The other members cannot reach this host at its peer URL " + local.joinUrls() + ".",
                     "Set initial-advertise-peer-urls and listen-peer-urls to an address of this host.",
                     showSettings);
         }
-        if (!isLoopbackOrWildcard(local.peerUrls()) && !loopbackMembers.isEmpty()) {
+        if (!EtcdSettings.isLoopbackOrWildcard(local.peerUrls()) && !loopbackMembers.isEmpty()) {
             return fail(
                     "This host cannot reach " + labels(loopbackMembers) + " at a loopback peer URL.",
                     "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
@@ -427,13 +423,6 @@ public final class JoinGates {
                     "etcd has its default name on this host.", "Set a name that identifies this host.", showSettings);
         }
         return pass("This host will join as " + local.name() + " with the peer URL " + local.joinUrls() + ".");
-    }
-
-    /** Returns whether all URLs have a loopback or wildcard address, which other hosts cannot use. */
-    private static boolean isLoopbackOrWildcard(List<URI> urls) {
-        return urls.stream()
-                .allMatch(url -> EtcdSettings.isWildcard(url)
-                        || LOOPBACK_HOST.matcher(UrlHost.of(url)).matches());
     }
 
     private static GateResult peerConnectivity(JoinContext context) {

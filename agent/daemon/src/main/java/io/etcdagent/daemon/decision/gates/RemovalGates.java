@@ -288,7 +288,7 @@ public final class RemovalGates {
 
     static String describeForeignAddress(Member member) {
         return member.label() + " is listed at " + member.peerUrls()
-                + ", which is not an address of this host, so this host may be a copy of its host.";
+                + ", which is not an address of this host or does not resolve. This host may be a clone.";
     }
 
     /** Returns the alternative to {@code leave} for a host on which the agent cannot move the data aside. */

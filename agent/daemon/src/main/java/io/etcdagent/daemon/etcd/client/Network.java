@@ -2,6 +2,9 @@ package io.etcdagent.daemon.etcd.client;
 
 import java.io.IOException;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
+import java.net.Socket;
 import java.net.URI;
 import java.net.UnknownHostException;
 import java.util.List;
@@ -11,6 +14,8 @@ import java.util.function.LongSupplier;
 
 /** Creates the non-gRPC sockets used to communicate with etcd. Simulation tests override all methods. */
 public class Network {
+
+    private static final int SELF_CONNECT_TIMEOUT_MILLIS = 500;
 
     /** A bound peer port that records which members connect to it. Not thread-safe. */
     public interface PeerPort extends AutoCloseable {
@@ -43,10 +48,18 @@ public class Network {
         PeerListener.bind(listenUrl, checkPort ? UrlHost.port(listenUrl) : 0).close();
     }
 
-    /** Returns whether the address of a URL belongs to this host. */
-    public final boolean isLocal(URI url) {
-        try {
-            checkBind(url, false);
+    /**
+     * Returns whether the address of a URL belongs to this host, by connecting a socket at that address to itself. A
+     * bind alone succeeds for any address if {@code ip_nonlocal_bind} is set, as is usual with keepalived.
+     */
+    public boolean isLocal(URI url) {
+        try (Socket socket = new Socket(Proxy.NO_PROXY)) {
+            InetAddress address = InetAddress.getByName(UrlHost.of(url));
+            if (address.isAnyLocalAddress()) {
+                return true;
+            }
+            socket.bind(new InetSocketAddress(address, 0));
+            socket.connect(socket.getLocalSocketAddress(), SELF_CONNECT_TIMEOUT_MILLIS);
             return true;
         } catch (IOException e) {
             return false;

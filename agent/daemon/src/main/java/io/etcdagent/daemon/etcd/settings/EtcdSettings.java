@@ -51,6 +51,8 @@ public final class EtcdSettings {
     private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*");
 
     private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
+
+    private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]");
     private static final Set<String> TRUE_VALUES = Set.of("true", "1", "t", "y", "yes", "on");
 
     private final Map<String, SourcedValue<String>> values;
@@ -284,5 +286,12 @@ public final class EtcdSettings {
     /** Returns whether the URL has a wildcard address. A client that connects to such a URL reaches its own host. */
     public static boolean isWildcard(URI url) {
         return WILDCARDS.contains(UrlHost.of(url));
+    }
+
+    /** Returns whether all URLs have a loopback or wildcard address, which other hosts cannot use. */
+    public static boolean isLoopbackOrWildcard(List<URI> urls) {
+        return urls.stream()
+                .allMatch(url -> isWildcard(url)
+                        || LOOPBACK_HOST.matcher(UrlHost.of(url)).matches());
     }
 }

@@ -45,6 +45,14 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
                                 && isPossibleAlias(UrlHost.of(listed), UrlHost.of(configured))));
     }
 
+    /** Returns whether the member is listed on another host than the configured one, whatever the ports. */
+    public boolean changesHost() {
+        return !EtcdSettings.isLoopbackOrWildcard(member.peerUrls())
+                && member.peerUrls().stream()
+                        .noneMatch(listed -> configuredUrls.value().stream()
+                                .anyMatch(configured -> isPossibleAlias(UrlHost.of(listed), UrlHost.of(configured))));
+    }
+
     private static boolean isPossibleAlias(String host, String other) {
         if (host.equals("localhost")) {
             return other.startsWith("127.") || other.equals("[::1]");

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.PortState;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
@@ -434,8 +435,14 @@ public final class ClusterProbe {
         List<Future<Boolean>> results = executor.invokeAll(checks, ADDRESS_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
         Set<MemberId> foreign = new HashSet<>();
         for (int i = 0; i < candidates.size(); i++) {
-            if (!isTrue(results.get(i))) {
-                foreign.add(candidates.get(i).id());
+            Member member = candidates.get(i);
+            // A clone's /etc/hosts may still resolve the original's name to a loopback address.
+            boolean contradicted = settings.get()
+                    .flatMap(local -> PeerUrlChange.find(member, local.settings()))
+                    .filter(PeerUrlChange::changesHost)
+                    .isPresent();
+            if (contradicted || !isTrue(results.get(i))) {
+                foreign.add(member.id());
             }
         }
         return Set.copyOf(foreign);
@@ -460,24 +467,30 @@ public final class ClusterProbe {
             throws InterruptedException {
         MemberId id = cache.claimedId().orElseThrow();
         Optional<ConfiguredMember> configured = configuredMember();
+        boolean unlisted = configured
+                .filter(local -> local.hasUnlistedPeerUrl(currentList))
+                .isPresent();
         if (cache.originalId().isPresent()) {
             // The original may be down, so the result stands until the local unit runs the member at its peer URL.
-            return !responded
-                    || unit.filter(UnitState::isActive).isEmpty()
-                    || configured
-                            .filter(local -> local.hasUnlistedPeerUrl(currentList))
-                            .isPresent();
+            return !responded || unit.filter(UnitState::isActive).isEmpty() || unlisted;
         }
         // A running copy publishes its own name and client URLs, which the cached list does not show yet.
         MemberList previousList =
                 cache.list().filter(list -> list.find(id).isPresent()).orElse(currentList);
         ProbeTarget listed = ProbeTarget.of(previousList.find(id).orElseThrow());
-        if (configured
-                .filter(local -> local.hasUnlistedPeerUrl(currentList) && local.isStrangerTo(previousList))
-                .isPresent()) {
+        if (unlisted && configured.orElseThrow().isStrangerTo(previousList)) {
             return !responded || responds(listed, deadline);
         }
-        if (unit.filter(state -> state.isDown() || state.isAutoRestarting()).isEmpty() || !responds(listed, deadline)) {
+        if (unit.filter(state -> state.isDown() || state.isAutoRestarting()).isEmpty()) {
+            return false;
+        }
+        // The peer URL is the only part of the entry that a copy cannot have overwritten while it was running.
+        if (unlisted
+                && !responded
+                && probeLiveness(currentList.find(id).orElseThrow().peerUrls(), deadline) == Liveness.ALIVE) {
+            return true;
+        }
+        if (!responds(listed, deadline)) {
             return false;
         }
         // Behind NAT, etcd may have started since the unit was read, or may have outlived it.
