@@ -13,6 +13,7 @@ import io.etcdagent.protocol.GuardResponse.Decision;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
@@ -138,6 +139,7 @@ class UnusualMemberSimulationTest {
             }
             assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.RESTART)));
             assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.DEFRAGMENT)));
+            assertEquals(OperationState.REFUSED, run(fixture, learner, OperationRequest.of(OperationKind.DEFRAGMENT)));
 
             voter.unit().stopManually();
             voter.wipeData();
@@ -149,6 +151,27 @@ class UnusualMemberSimulationTest {
             EtcdData data = voter.data().orElseThrow();
             assertTrue(data.membership().isVoter(data.memberId()));
             assertFalse(data.membership().isVoter(learner.data().orElseThrow().memberId()), "the learner was promoted");
+        });
+    }
+
+    /** The new member is a voter, which the agent does not remove by itself. */
+    @Test
+    void recover_besideLearnerAndDiskFillsUp_saysHowToAbort() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = new RepairFixture(scheduler, 3);
+            addLearner(scheduler, fixture);
+            SimulatedHost voter = fixture.pick(fixture.hosts);
+            voter.unit().stopManually();
+            voter.wipeData();
+            fixture.settle();
+
+            fixture.submit(voter, OperationRequest.of(OperationKind.RECOVER));
+            assertTrue(fixture.awaitPhase(voter, Phase.ADD));
+            voter.fillDisk(SimulatedDisk.Area.DATA);
+            scheduler.sleep(Duration.ofMinutes(3), "let the recovery fail");
+
+            String operations = voter.call(api -> api.operations().operations()).orElseThrow().toString();
+            assertTrue(operations.contains("To abort, remove the new member"), operations);
         });
     }
 

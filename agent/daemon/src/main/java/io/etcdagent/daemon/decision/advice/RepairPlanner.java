@@ -9,7 +9,6 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
@@ -627,7 +626,7 @@ public final class RepairPlanner {
         return needsReplacement()
                 && (unhealthyOthers().isEmpty()
                         || (!needsJoin()
-                                && new RemainingQuorum(target, otherVoters(), quorumSize()).answer() == Answer.YES));
+                                && otherVotersQuorum().answer() == Answer.YES));
     }
 
     private Plan replace() {
@@ -741,8 +740,7 @@ public final class RepairPlanner {
     private boolean mustJoinAsLearner() {
         return needsReplacement()
                 && (needsJoin()
-                        || !new MemberList(target.members().orElseThrow().clusterId(), otherVoters())
-                                .toleratesUnstartedVoter());
+                        || !otherVotersQuorum().toleratesUnstartedVoter());
     }
 
     private Plan resolveJoiningMember() {
@@ -829,6 +827,10 @@ public final class RepairPlanner {
 
     private List<Member> otherVoters() {
         return state.otherMembers().stream().filter(member -> !member.learner()).toList();
+    }
+
+    private RemainingQuorum otherVotersQuorum() {
+        return new RemainingQuorum(target, otherVoters(), quorumSize());
     }
 
     private int quorumSize() {

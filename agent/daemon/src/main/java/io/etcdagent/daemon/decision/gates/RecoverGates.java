@@ -247,7 +247,7 @@ public final class RecoverGates {
 
     /** Passes if no other member is joining. Beside a standby learner, the new member is added as a voter if that is safe. */
     private static GateResult noLearnerJoining(OtherMembers others) {
-        boolean mayAddVoter = new MemberList(others.memberList().clusterId(), others.all()).toleratesUnstartedVoter();
+        boolean mayAddVoter = others.quorum().toleratesUnstartedVoter();
         List<Member> joiningMembers = others.all().stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .filter(member -> !(mayAddVoter && others.cluster().isStandby(member)))

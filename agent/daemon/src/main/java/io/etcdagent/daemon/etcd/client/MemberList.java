@@ -44,9 +44,4 @@ public record MemberList(ClusterId clusterId, List<Member> members) {
     public int quorum() {
         return voters().size() / 2 + 1;
     }
-
-    /** Returns whether the voters would still be a quorum after another is added that has yet to start. */
-    public boolean toleratesUnstartedVoter() {
-        return voters().size() >= 2;
-    }
 }

@@ -53,6 +53,11 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
                 cluster, voters.stream().filter(stopped.negate()).toList(), required);
     }
 
+    /** Returns whether these voters are known to keep a quorum if one more is listed beside them, and does not start. */
+    public boolean toleratesUnstartedVoter() {
+        return new RemainingQuorum(cluster, voters, (voters.size() + 1) / 2 + 1).answer() == Answer.YES;
+    }
+
     /** Counts a serving voter even if it or the cluster has lost writes, which does not affect the availability. */
     public RemainingQuorum ignoringDataLoss() {
         return new RemainingQuorum(cluster.toBuilder().dataLoss(DataLoss.NONE).build(), voters, required);

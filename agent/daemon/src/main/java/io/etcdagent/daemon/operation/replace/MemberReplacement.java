@@ -395,7 +395,9 @@ abstract class MemberReplacement extends ResumableOperation {
     @Override
     protected final OperationResult unfinished(String cause) {
         OperationResult result = super.unfinished(cause).withDetail("Other restarts are blocked in the meantime.");
-        if (plan().added().isEmpty() || isBefore(Phase.PROMOTE)) {
+        // Until its promotion, a failed attempt removes a learner by itself.
+        boolean voter = plan().added().flatMap(localEtcd.latestView()::find).filter(member -> !member.learner()).isPresent();
+        if (plan().added().isEmpty() || (isBefore(Phase.PROMOTE) && !voter)) {
             return result;
         }
         NextStep abort = new NextStep(

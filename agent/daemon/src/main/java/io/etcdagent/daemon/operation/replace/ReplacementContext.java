@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import java.net.URI;
 import java.util.List;
@@ -43,14 +44,14 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
 
     /**
      * Returns whether the new member is added as a learner. etcd allows only one by default, so beside another learner a
-     * recovery adds a voter. Until that has started, the cluster is no worse off than with the dead member.
+     * recovery adds a voter. It does so only if the others keep a quorum should that voter never start.
      */
     boolean addsLearner(ReplacementPlan plan) {
         MemberList others = cluster.members()
                 .map(list -> entry().map(own -> list.without(own.id())).orElse(list))
                 .orElseThrow();
         boolean placeTaken = others.members().stream().anyMatch(member -> member.learner() && member.isStarted());
-        return supportsLearners() && (plan.staysLearner() || !placeTaken || !others.toleratesUnstartedVoter());
+        return supportsLearners() && (plan.staysLearner() || !placeTaken || !RemainingQuorum.of(cluster, others).toleratesUnstartedVoter());
     }
 
     /**
