@@ -337,7 +337,7 @@ public final class Agent implements AutoCloseable {
                 host.probeExecutor(),
                 time,
                 rollbacks::lossesIn,
-                bootstrapPeers());
+                this::bootstrapPeers);
         HealthMonitor health = new HealthMonitor(
                 probe,
                 host.unit(),
@@ -348,9 +348,7 @@ public final class Agent implements AutoCloseable {
     }
 
     private BootstrapPeers bootstrapPeers() {
-        return config.member()
-                .map(member ->
-                        new BootstrapPeers(member.initialPeerUrls(), member.guessPeerClientUrls(config.endpoint())))
+        return settings().map(member -> new BootstrapPeers(member.initialPeerUrls(), member.guessPeerClientUrls(endpoint())))
                 .orElse(BootstrapPeers.NONE);
     }
 

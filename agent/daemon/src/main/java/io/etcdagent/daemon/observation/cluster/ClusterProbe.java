@@ -74,7 +74,7 @@ public final class ClusterProbe {
 
     /**
      * The fallback source of the member list when the agent has never reached the local member, for example because it
-     * was installed after the member failed. etcd's configuration has only the peer URLs of the other members, so their
+     * was installed after the member failed, or when that member is a learner, which serves no list. etcd's configuration has only the peer URLs of the other members, so their
      * client URLs are guessed from the local client port. A member list is accepted only if it contains one of the
      * configured peer URLs.
      *
@@ -176,7 +176,7 @@ public final class ClusterProbe {
     private final ExecutorService executor;
     private final Time time;
     private final Function<ClusterId, DataLoss> dataLoss;
-    private final BootstrapPeers bootstrapPeers;
+    private final Supplier<BootstrapPeers> bootstrapPeers;
 
     /** Must not change during a probe, because responses are looked up by endpoint. */
     private URI localEndpoint;
@@ -202,7 +202,7 @@ public final class ClusterProbe {
             ExecutorService executor,
             Time time,
             Function<ClusterId, DataLoss> dataLoss,
-            BootstrapPeers bootstrapPeers) {
+            Supplier<BootstrapPeers> bootstrapPeers) {
         this.connections = connections;
         this.localEndpointSource = localEndpointSource;
         this.localEndpoint = localEndpointSource.get();
@@ -636,13 +636,13 @@ public final class ClusterProbe {
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         queryAll(
                 cache.clusterId(),
-                bootstrapPeers.clientUrls().stream().map(ProbeTarget::anyMemberAt),
+                bootstrapPeers.get().clientUrls().stream().map(ProbeTarget::anyMemberAt),
                 responses,
                 deadline);
         Optional<MemberList> confirmedList = responses.values().stream()
                 .map(ProbeResponse::confirmedList)
                 .flatMap(Optional::stream)
-                .filter(list -> bootstrapPeers.matches(list, configured.get()))
+                .filter(list -> bootstrapPeers.get().matches(list, configured.get()))
                 .findFirst();
         confirmedList.ifPresent(list -> {
             cache.updateList(list);
@@ -755,21 +755,21 @@ public final class ClusterProbe {
     /** Performs a linearizable read and then fetches the member list. The read must come first to confirm the list. */
     private static ProbeResponse queryDetails(EtcdConnection connection, MemberStatus status, Deadline deadline) {
         Optional<String> readFailure = Optional.empty();
-        // A learner rejects linearizable reads, but its member list is still useful.
+        Optional<MemberList> list = Optional.empty();
+        // A learner rejects both requests.
         if (!status.learner()) {
             try {
                 connection.linearizableRead(deadline.remainingAtMost(CALL_TIMEOUT));
             } catch (EtcdException e) {
                 readFailure = Optional.of(e.getMessage());
             }
-        }
-        Optional<MemberList> list = Optional.empty();
-        try {
-            // etcd may have restarted with different data between the calls.
-            list = Optional.of(connection.members(deadline.remainingAtMost(CALL_TIMEOUT)))
-                    .filter(memberList -> memberList.clusterId().equals(status.clusterId()));
-        } catch (EtcdException e) {
-            log.warn("Cannot read the member list from {}: {}", connection.endpoint(), e.getMessage());
+            try {
+                // etcd may have restarted with different data between the calls.
+                list = Optional.of(connection.members(deadline.remainingAtMost(CALL_TIMEOUT)))
+                        .filter(memberList -> memberList.clusterId().equals(status.clusterId()));
+            } catch (EtcdException e) {
+                log.warn("Cannot read the member list from {}: {}", connection.endpoint(), e.getMessage());
+            }
         }
         return new ProbeResponse(
                 Optional.of(connection.endpoint()),

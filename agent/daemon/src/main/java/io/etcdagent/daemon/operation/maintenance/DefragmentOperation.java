@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.gates.SnapshotGate;
 import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
@@ -57,6 +58,10 @@ public final class DefragmentOperation extends Operation {
 
     @Override
     protected OperationResult run() throws InterruptedException {
+        if (localEtcd.latestView().localMember().filter(Member::learner).isPresent()) {
+            return OperationResult.refused(run.request().kind(), List.of())
+                    .withDetail(run.node().label() + " is a learner, which etcd does not defragment.");
+        }
         try {
             stop.acquireLock();
             stop.awaitGates();
