@@ -76,7 +76,7 @@ public final class LinkProbe {
 
         private boolean reportsLost(MemberId id) {
             InactivePeer peer = inactivePeers.get(id);
-            return peer != null && !peer.isRefutedAt(nanos);
+            return succeeded && peer != null && !peer.isRefutedAt(nanos);
         }
 
         private boolean isCurrent(long now, boolean onDemand) {
@@ -110,11 +110,11 @@ public final class LinkProbe {
                 .filter(voter -> !voter.isLeader() && reportsActivePeers(voter))
                 .forEach(voter ->
                         followers.put(voter.member().id(), voter.endpoint().orElseThrow()));
+        // A refutation must outlast an election, or each one would revive an outdated report.
+        scrapes.keySet().removeIf(id -> cluster.find(id).isEmpty());
         if (followers.size() < 2) {
-            scrapes.clear();
             return cluster;
         }
-        scrapes.keySet().retainAll(followers.keySet());
         refresh(followers, onDemand);
 
         List<MemberId> ids = List.copyOf(followers.keySet());
@@ -165,7 +165,8 @@ public final class LinkProbe {
                 scrapes.put(id, toScrape(id, results.get(index).get()));
             } catch (ExecutionException | CancellationException e) {
                 log.debug("Cannot read the metrics of member {}: {}", id.hex(), e.getMessage());
-                scrapes.put(id, new Scrape(now, false, Map.of()));
+                Scrape last = scrapes.get(id);
+ scrapes.put(id, new Scrape(now, false, last == null ? Map.of() : last.inactivePeers()));
             }
         }
     }
