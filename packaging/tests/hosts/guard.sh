@@ -56,13 +56,13 @@ scenario_guard_passes_stop_and_cancels_restart_that_costs_quorum() {
 
 # Such a member still answers status requests, and names its leader.
 scenario_guard_quorum_with_hung_follower() {
-    assert for_each_host enable_guard && assert make_leader host1 && delay_syncs host3 200s && assert await 20 fails_reads host3 &&
+    assert for_each_host enable_guard && assert make_leader host1 && hang_wal host3 && assert await 20 fails_reads host3 &&
         assert restart_is_canceled host1 && assert guard_reports host1 'would lose its quorum' && stop_fault && assert no_write_was_lost
 }
 
 # The former leader goes on to report itself as the leader.
 scenario_guard_quorum_with_hung_leader() {
-    assert for_each_host enable_guard && assert make_leader host3 && delay_syncs host3 200s && assert await 20 fails_reads host3 &&
+    assert for_each_host enable_guard && assert make_leader host3 && hang_wal host3 && assert await 20 fails_reads host3 &&
         assert await 20 member_is_healthy host2 && assert restart_is_canceled host2 && stop_fault && assert no_write_was_lost
 }
 
@@ -244,8 +244,18 @@ etcd_was_auto_restarted() { [ "$(on_host "$1" systemctl show -P NRestarts etcd)"
 break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
 repair_setting() { on_host "$1" sed -i /^ETCD_QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd; }
 
-fails_reads() { ! etcdctl_on "$1" --command-timeout 2s get /health-probe >/dev/null 2>&1; }
-raft_term() { etcdctl_with_long_timeout "$1" endpoint status -w fields | grep -m 1 RaftTerm; }
+# fails_reads HOST: succeeds if the member answers a status request, but no linearizable read.
+fails_reads() { ! etcdctl_on "$1" --command-timeout 2s get /health-probe >/dev/null 2>&1 && etcdctl_on "$1" endpoint status >/dev/null 2>&1; }
+
+# hang_wal HOST: until stop_fault. If a sync of the database file hung too, etcd would no longer answer status requests.
+hang_wal() {
+    local pid options
+    pid=$(etcd_pid "$1")
+    mapfile -t options < <(find "/proc/$pid/fd" -lname '*/member/wal/*' -printf '-P\n%l\n')
+    start_fault strace -qq -f -o /dev/null -p "$pid" "${options[@]}" -e trace=fdatasync -e inject=fdatasync:delay_enter=200s
+}
+
+raft_term() { etcdctl_with_long_timeout "$1" endpoint status -w fields | grep RaftTerm; }
 
 # drop_packets FROM TO [MATCH…]: until flush_firewall TO. Unlike block_peer_port, it also affects established connections.
 drop_packets() {

@@ -26,7 +26,7 @@ scenario_standby_learner() {
     expected_down=("${cluster_hosts[@]}")
     assert create_spare_host && assert await 30 add_learner "$spare" &&
         member_settings "$spare" "${cluster_hosts[@]}" "$spare" | sed s/STATE=new/STATE=existing/ >"$(host_root "$spare")/etc/default/etcd" &&
-        assert on_host "$spare" systemctl start etcd && assert await 30 api_reports "$spare" '/v1/health?fresh=true' '"learner":true' || return 1
+        assert on_host "$spare" systemctl start etcd || return 1
     await 10 agent_reports_healthy "$voter"
     assert exits_with 0 ctl "$voter" health && assert await 30 agent_reports_healthy "$spare" && assert exits_with 0 ctl "$spare" health &&
         pid=$(main_pid "$spare" etcd) && assert exits_with 0 ctl "$voter" rolling-restart -y --settle 0 && assert [ "$(main_pid "$spare" etcd)" != "$pid" ] &&

@@ -348,7 +348,8 @@ public final class Agent implements AutoCloseable {
     }
 
     private BootstrapPeers bootstrapPeers() {
-        return settings().map(member -> new BootstrapPeers(member.initialPeerUrls(), member.guessPeerClientUrls(endpoint())))
+        return settings()
+                .map(member -> new BootstrapPeers(member.initialPeerUrls(), member.guessPeerClientUrls(endpoint())))
                 .orElse(BootstrapPeers.NONE);
     }
 

@@ -170,7 +170,9 @@ class UnusualMemberSimulationTest {
             voter.fillDisk(SimulatedDisk.Area.DATA);
             scheduler.sleep(Duration.ofMinutes(3), "let the recovery fail");
 
-            String operations = voter.call(api -> api.operations().operations()).orElseThrow().toString();
+            String operations = voter.call(api -> api.operations().operations())
+                    .orElseThrow()
+                    .toString();
             assertTrue(operations.contains("To abort, remove the new member"), operations);
         });
     }

@@ -625,8 +625,7 @@ public final class RepairPlanner {
     private boolean canReplace() {
         return needsReplacement()
                 && (unhealthyOthers().isEmpty()
-                        || (!needsJoin()
-                                && otherVotersQuorum().answer() == Answer.YES));
+                        || (!needsJoin() && otherVotersQuorum().answer() == Answer.YES));
     }
 
     private Plan replace() {
@@ -738,9 +737,7 @@ public final class RepairPlanner {
     }
 
     private boolean mustJoinAsLearner() {
-        return needsReplacement()
-                && (needsJoin()
-                        || !otherVotersQuorum().toleratesUnstartedVoter());
+        return needsReplacement() && (needsJoin() || !otherVotersQuorum().toleratesUnstartedVoter());
     }
 
     private Plan resolveJoiningMember() {

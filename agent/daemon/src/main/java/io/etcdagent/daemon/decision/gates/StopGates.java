@@ -272,8 +272,8 @@ public final class StopGates {
     static GateResult noOtherLearner(List<Member> learners, ClusterView cluster) {
         return !learners.isEmpty() && learners.stream().allMatch(cluster::isStandby)
                 ? fail(
-                                "This host must join as a learner, but by default etcd allows no other beside " + labels(learners)
-                                        + ".",
+                                "This host must join as a learner, but by default etcd allows no other beside "
+                                        + labels(learners) + ".",
                                 "Promote or remove that learner first.")
                         .withCause(GateId.NO_OTHER_DISRUPTION)
                 : noMemberJoining(learners);

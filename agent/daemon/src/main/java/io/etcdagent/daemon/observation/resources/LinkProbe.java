@@ -166,7 +166,7 @@ public final class LinkProbe {
             } catch (ExecutionException | CancellationException e) {
                 log.debug("Cannot read the metrics of member {}: {}", id.hex(), e.getMessage());
                 Scrape last = scrapes.get(id);
- scrapes.put(id, new Scrape(now, false, last == null ? Map.of() : last.inactivePeers()));
+                scrapes.put(id, new Scrape(now, false, last == null ? Map.of() : last.inactivePeers()));
             }
         }
     }

@@ -396,7 +396,10 @@ abstract class MemberReplacement extends ResumableOperation {
     protected final OperationResult unfinished(String cause) {
         OperationResult result = super.unfinished(cause).withDetail("Other restarts are blocked in the meantime.");
         // Until its promotion, a failed attempt removes a learner by itself.
-        boolean voter = plan().added().flatMap(localEtcd.latestView()::find).filter(member -> !member.learner()).isPresent();
+        boolean voter = plan().added()
+                .flatMap(localEtcd.latestView()::find)
+                .filter(member -> !member.learner())
+                .isPresent();
         if (plan().added().isEmpty() || (isBefore(Phase.PROMOTE) && !voter)) {
             return result;
         }

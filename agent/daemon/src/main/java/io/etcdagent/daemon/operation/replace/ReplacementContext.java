@@ -51,7 +51,10 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
                 .map(list -> entry().map(own -> list.without(own.id())).orElse(list))
                 .orElseThrow();
         boolean placeTaken = others.members().stream().anyMatch(member -> member.learner() && member.isStarted());
-        return supportsLearners() && (plan.staysLearner() || !placeTaken || !RemainingQuorum.of(cluster, others).toleratesUnstartedVoter());
+        return supportsLearners()
+                && (plan.staysLearner()
+                        || !placeTaken
+                        || !RemainingQuorum.of(cluster, others).toleratesUnstartedVoter());
     }
 
     /**

@@ -198,7 +198,13 @@ class RecoverGatesTest extends AbstractGatesTest {
                 failing(ClusterFixture.withFailedLocalMember(1), "single member", "quorum-after-stop one-leader"),
                 failing(ClusterFixture.withFailedLocalMember(2), "two members", "quorum-after-stop"),
                 passing(ClusterFixture.withFailedLocalMember(2).removed(1), "single remaining voter after a rebuild"),
-                failing(ClusterFixture.withFailedLocalMember(4).removed(1).unreachable(4).learner(5), "standby learner, and a fourth voter would cost the quorum", "no-learner-joining"),
+                failing(
+                        ClusterFixture.withFailedLocalMember(4)
+                                .removed(1)
+                                .unreachable(4)
+                                .learner(5),
+                        "standby learner, and a fourth voter would cost the quorum",
+                        "no-learner-joining"),
                 failing(voterAndLearner, "one voter and one learner", "quorum-after-stop no-learner-joining"));
     }
 

@@ -37,7 +37,7 @@ public final class TestObserver implements AutoCloseable {
                 executor,
                 new SystemTime(),
                 clusterId -> DataLoss.NONE,
-                BootstrapPeers.NONE);
+                () -> BootstrapPeers.NONE);
     }
 
     public static TestObserver forMember(EtcdProcess member, Path stateDirectory) {
