@@ -42,7 +42,29 @@ final class PeerUrlPlanner {
         return state.member().flatMap(member -> new PeerUrlPlanner(state, member).plan());
     }
 
+    /** The update would cut off the original of a clone, so that has to be ruled out first. */
     private Optional<Plan> plan() {
+        Optional<Plan> move = planMove();
+        if (!target.hasForeignAddress(member) || findChange().isEmpty()) {
+            return move;
+        }
+        if (!state.examined()) {
+            return move.map(plan -> Plan.of(RepairAction.DIAGNOSE, Steps.SHOW_PEER_URL_UPDATE));
+        }
+        return state.peerUrlTaken() ? move.map(this::unlessClone) : move;
+    }
+
+    private Plan unlessClone(Plan move) {
+        NextStep stop = new NextStep(
+                "The member's listed peer URL accepts connections. If this host is a clone, stop its etcd",
+                state.host().node().manualCommands().stop());
+        NextStep update = move.steps().get(move.steps().size() - 1);
+        return fix(stop)
+                .or(update.withPurpose("If no other host runs this member, apply its new peer URL")
+                        .optional());
+    }
+
+    private Optional<Plan> planMove() {
         // A member that serves without this host's etcd has not moved here.
         boolean canMove = target.quorum() == Quorum.SERVING
                 && (isServing() || !(state.needsNewData() || target.mayLackLocalWrites() || target.isServing(member)));
@@ -142,8 +164,7 @@ final class PeerUrlPlanner {
     private Plan rejoin() {
         return fix(new NextStep(
                 "If the configured peer URL is right, add this learner again",
-                Steps.LEAVE.command() + " && "
-                        + Steps.join(target.servingVoters()).command()));
+                state.host().node().manualCommands().stop() + " && " + Steps.replace(target, member).command()));
     }
 
     private static Plan fix(NextStep step) {

@@ -24,6 +24,8 @@ import java.util.Optional;
  * @param remedy the manual fix for the most severe fault that has one
  * @param disruption the disruption record of {@code target}
  * @param refusingPeers the serving voters of {@code target} whose peer URLs refuse new connections; empty unless examined
+ * @param peerUrlTaken whether the listed peer URL of this host's member accepts connections at an address that this host
+ *     lacks, as on a clone or behind NAT; false unless examined
  * @param cause the diagnosis, as a sentence
  * @param failure the diagnosis, if it is one of the catalog or the preflight rather than a finding of {@code cluster}
  * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
@@ -43,6 +45,7 @@ public record Assessment(
         Optional<Remedy> remedy,
         Optional<Disruption> disruption,
         List<Member> refusingPeers,
+        boolean peerUrlTaken,
         String cause,
         Optional<DiagnosisId> failure,
         Optional<String> logLine) {

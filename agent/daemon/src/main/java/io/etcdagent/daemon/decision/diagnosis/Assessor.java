@@ -78,6 +78,7 @@ final class Assessor {
                 assessor.remedy(membership),
                 context.disruption(),
                 context.refusingPeers(),
+                context.peerUrlTaken(),
                 matches.isEmpty()
                         ? evidence.notServing().message()
                         : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): "

@@ -22,4 +22,5 @@ public record Context(
         PreflightReport preflight,
         Optional<Disruption> disruption,
         List<Member> refusingPeers,
+        boolean peerUrlTaken,
         Optional<RebuildSource> rebuildSource) {}

@@ -100,6 +100,10 @@ public final class HostAssessor {
                                 ? otherClusters.refusesPeers(voter)
                                 : view.refusesPeers(voter))
                         .toList(),
+                target.localMember()
+                        .filter(target::hasForeignAddress)
+                        .filter(otherClusters::acceptsPeers)
+                        .isPresent(),
                 target.quorum() == Quorum.SERVING ? Optional.empty() : rebuildSource.get());
     }
 
@@ -116,6 +120,7 @@ public final class HostAssessor {
                 report,
                 cachedDisruption().filter(record -> !endedOperation.equals(Optional.of(record.operation()))),
                 List.of(),
+                false,
                 Optional.empty());
         return RepairPlanner.plan(diagnostics.assessCached(observation, settings.get(), context))
                 .steps();

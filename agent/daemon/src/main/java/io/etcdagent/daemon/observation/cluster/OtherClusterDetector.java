@@ -256,6 +256,11 @@ public final class OtherClusterDetector implements AutoCloseable {
                 .allMatch(url -> connections.probePort(url, PORT_TIMEOUT) == PortState.REFUSED);
     }
 
+    /** Returns whether some process, on whatever host, accepts connections at one of the member's peer URLs. */
+    public boolean acceptsPeers(Member member) {
+        return member.peerUrls().stream().anyMatch(url -> connections.probePort(url, PORT_TIMEOUT) == PortState.OPEN);
+    }
+
     private static boolean isEndpoint(ClusterView view, URI url) {
         return view.observations().stream()
                 .anyMatch(observation -> url.equals(observation.endpoint().orElse(null)));

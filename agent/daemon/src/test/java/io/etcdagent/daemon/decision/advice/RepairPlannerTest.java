@@ -259,6 +259,7 @@ final class RepairPlannerTest {
                         Optional.empty(),
                         record,
                         List.of(),
+                        false,
                         "",
                         Optional.empty(),
                         Optional.empty());

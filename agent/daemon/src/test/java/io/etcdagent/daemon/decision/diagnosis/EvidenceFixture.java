@@ -252,6 +252,7 @@ public final class EvidenceFixture {
                         preflight,
                         Optional.empty(),
                         List.of(),
+                        false,
                         Optional.empty()),
                 List.of());
     }

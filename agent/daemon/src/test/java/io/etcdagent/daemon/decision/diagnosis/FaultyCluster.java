@@ -212,6 +212,7 @@ final class FaultyCluster implements AutoCloseable {
                                 PreflightReport.PASSED,
                                 Optional.empty(),
                                 List.of(),
+                                false,
                                 Optional.empty()));
     }
 
