@@ -11,6 +11,7 @@ import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -191,6 +192,8 @@ class CloneSimulationTest {
             cluster.fixture.submit(clone, LEAVE);
             cluster.fixture.awaitIdle(clone);
             cluster.assertOriginalListed();
+            List<NextStep> steps = RepairPlanner.plan(clone.assess().orElseThrow()).steps();
+            assertFalse(String.valueOf(steps.get(0).command()).contains("member update"), steps::toString);
 
             clone.unit().stopManually();
             cluster.fixture.settle();
