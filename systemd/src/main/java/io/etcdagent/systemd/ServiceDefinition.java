@@ -17,6 +17,7 @@ import java.util.stream.Stream;
  * @param command the arguments of the last {@code ExecStart=}, starting with the program, or an empty list. systemctl
  *     prints them unquoted, so an argument that contains a space is split.
  * @param preparesStart whether a start runs something before that command: {@code ExecStartPre=}, or another service
+ * @param cleansUp whether a stop is followed by {@code ExecStopPost=}
  * @param mainPid the PID of the main process, or 0 if it is not running
  * @param user the service's user, or an empty string for root
  * @param group the service's primary group, or an empty string for the user's default
@@ -33,6 +34,7 @@ public record ServiceDefinition(
         List<String> unsetEnvironment,
         List<String> command,
         boolean preparesStart,
+        boolean cleansUp,
         long mainPid,
         String user,
         String group,
@@ -48,6 +50,7 @@ public record ServiceDefinition(
             "UnsetEnvironment",
             "ExecStart",
             "ExecStartPre",
+            "ExecStopPost",
             "After",
             "Wants",
             "Requires",
@@ -99,6 +102,7 @@ public record ServiceDefinition(
                 parseAssignments(lastValue(properties, "UnsetEnvironment")),
                 parseCommand(lastValue(properties, "ExecStart")),
                 preparesStart(properties),
+                !lastValue(properties, "ExecStopPost").isEmpty(),
                 parseMainPid(lastValue(properties, "MainPID")),
                 lastValue(properties, "User"),
                 lastValue(properties, "Group"),

@@ -192,7 +192,8 @@ class CloneSimulationTest {
             cluster.fixture.submit(clone, LEAVE);
             cluster.fixture.awaitIdle(clone);
             cluster.assertOriginalListed();
-            List<NextStep> steps = RepairPlanner.plan(clone.assess().orElseThrow()).steps();
+            List<NextStep> steps =
+                    RepairPlanner.plan(clone.assess().orElseThrow()).steps();
             assertFalse(String.valueOf(steps.get(0).command()).contains("member update"), steps::toString);
 
             clone.unit().stopManually();

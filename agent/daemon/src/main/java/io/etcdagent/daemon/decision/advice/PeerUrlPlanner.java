@@ -164,7 +164,8 @@ final class PeerUrlPlanner {
     private Plan rejoin() {
         return fix(new NextStep(
                 "If the configured peer URL is right, add this learner again",
-                state.host().node().manualCommands().stop() + " && " + Steps.replace(target, member).command()));
+                state.host().node().manualCommands().stop() + " && "
+                        + Steps.replace(target, member).command()));
     }
 
     private static Plan fix(NextStep step) {

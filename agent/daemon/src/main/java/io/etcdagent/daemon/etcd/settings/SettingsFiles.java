@@ -198,13 +198,16 @@ final class SettingsFiles {
         return gaps;
     }
 
-    /** A file on a disk was deleted for good unless the start runs something that could write it again. */
+    /**
+     * A file on a disk was deleted for good unless the start runs something that could write it again. Without an optional
+     * one, etcd would start with its defaults, so the stop must also run something that could have deleted it.
+     */
     private boolean mayBeWrittenAtStart(MissingFile file) {
         boolean existed = lastRun.filter(run -> run.files().contains(file.path().toString()))
                 .isPresent();
         if (VOLATILE_DIRECTORIES.stream().anyMatch(file.path()::startsWith)) {
             return existed || file.error().isPresent() || (lastRun.isEmpty() && service.preparesStart());
         }
-        return existed && service.preparesStart();
+        return existed && service.preparesStart() && (file.error().isPresent() || service.cleansUp());
     }
 }

@@ -110,7 +110,9 @@ public final class StagingEtcd {
         if (!nextStart.isComplete()) {
             List<ConfigProblem> problems =
                     nextStart.errors().isEmpty() ? nextStart.unreadableFiles() : nextStart.errors();
-            return new JoinSupport.Unknown(problems.get(0).message());
+            ConfigProblem problem = problems.get(0);
+            return new JoinSupport.Unknown(
+                    problem.message() + (problem.remedy() == null ? "" : ". " + problem.remedy()));
         }
         if (!Files.isExecutable(nextStart.program())) {
             return new JoinSupport.Unsupported(nextStart.program() + " is missing or not executable");

@@ -276,7 +276,7 @@ class EtcdDiscoveryTest {
             ETCD_AUTH_TOKEN=secret
             """;
 
-    private static final String PREPARATION = "ExecStartPre={ path=/bin/render ; argv[]=/bin/render ; }\n";
+    private static final String PREPARATION = "ExecStartPre={ path=/bin/render }\nExecStopPost={ path=/bin/rm }\n";
 
     /** Lets the agent see etcd run, and then defines the unit as stopped. */
     private void runAndStop(String command, String variables, String properties) throws IOException {
@@ -359,10 +359,11 @@ class EtcdDiscoveryTest {
         assertTrue(member().settings().isCertain());
     }
 
-    @Test
-    void readNextStart_deletedFileThatNothingWrites_isComplete() throws Exception {
+    @ParameterizedTest
+    @ValueSource(strings = {"", "ExecStartPre={ path=/bin/chown }\n"})
+    void readNextStart_fileThatNoStopHasDeleted_isComplete(String properties) throws Exception {
         Path file = writeFile("default", GENERATED);
-        runAndStop("/usr/bin/etcd", GENERATED, "");
+        runAndStop("/usr/bin/etcd", GENERATED, properties);
         Files.delete(file);
 
         assertTrue(nextStart().isComplete());

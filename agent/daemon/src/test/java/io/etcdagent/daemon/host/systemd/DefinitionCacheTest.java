@@ -51,6 +51,7 @@ class DefinitionCacheTest {
                 none,
                 none,
                 false,
+                false,
                 process.pid(),
                 "",
                 "",
