@@ -28,6 +28,7 @@ import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
 import io.etcdagent.daemon.decision.nextstart.PendingRestartCheck;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
@@ -389,12 +390,16 @@ public final class Agent implements AutoCloseable {
                 time);
     }
 
-    /** Returns what was measured on this host. A failed connection of the agent explains one of etcd. */
+    /**
+     * Returns what was measured on this host. A failed connection of the agent explains one of etcd, and so does
+     * data for which the peers reject etcd.
+     */
     private List<Finding> hostFindings(ClusterView view) {
-        boolean connected = view.findings().stream().noneMatch(Finding::isOutboundFailure);
+        boolean explained = view.findings().stream().anyMatch(Finding::isOutboundFailure)
+                || preflightMonitor.latestReport().has(PreflightFinding.Kind.WRONG_DATA);
         return Stream.concat(
                         nodeMonitor.findings().stream()
-                                .filter(finding -> connected || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT),
+                                .filter(finding -> !explained || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT),
                         preflightMonitor.findings(view))
                 .toList();
     }

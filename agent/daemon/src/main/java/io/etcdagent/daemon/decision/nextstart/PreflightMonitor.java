@@ -60,6 +60,9 @@ public final class PreflightMonitor implements AutoCloseable {
      */
     private @Nullable String servingInvocationId;
 
+    /** The same for the last invocation that could not connect to its peers. */
+    private String isolatedInvocationId = "";
+
     private boolean firstPoll = true;
 
     public PreflightMonitor(
@@ -117,9 +120,18 @@ public final class PreflightMonitor implements AutoCloseable {
 
     /**
      * Requests a check once a new invocation of etcd responds. The check clears any pending restart and records the
-     * baseline before the files are likely to be touched. Must be called after each health check.
+     * baseline before the files are likely to be touched. An invocation that cannot connect to its peers is checked
+     * too, because it may have been started on the wrong data. Must be called after each health check.
      */
     public void onHealthCheck(ClusterView view, Optional<UnitState> unit) {
+        Optional<String> isolated = unit.flatMap(UnitState::invocationId)
+                .filter(id -> view.localFault()
+                        .filter(fault -> fault.symptom() == Symptom.ETCD_CANNOT_CONNECT)
+                        .isPresent());
+        if (isolated.isPresent() && !isolated.get().equals(isolatedInvocationId)) {
+            isolatedInvocationId = isolated.get();
+            refresh(time.signal());
+        }
         Optional<String> invocationId = unit.flatMap(UnitState::invocationId)
                 .filter(id -> view.localId().flatMap(view::status).isPresent());
         if (servingInvocationId == null) {
