@@ -69,7 +69,7 @@ packages: build
 lint:
 	$(job) java 12 maven -ntp -Plint -Denforcer.skip test-compile
 style:
-	$(job) all 5 check_style
+	$(job) all 10 check_style
 package-lint: packages
 	$(job) all 15 check_packages
 runner:
