@@ -60,7 +60,8 @@ check_unique_functions() {
 
 # Every alert must fire in a host scenario, except for these warnings, which no short incident causes.
 check_alert_coverage() {
-    local exempt='AgentHealthStale|AgentMeasurementsStale|MemberRaftLag|FragmentationHigh|LockHeldTooLong|LockWaitTooLong' untested
+    local untested exempt='AgentHealthStale|AgentMeasurementsStale|MemberRaftLag|FragmentationHigh'
+    exempt+='|LockHeldTooLong|LockWaitTooLong|OperationIncomplete'
     untested=$(sed -n 's/^ *- alert: //p' packaging/packages/prometheus/etcd-agent.rules.yml | grep -vxE "Etcd($exempt)" |
         grep -vxFf <(grep -ohE 'alerts_fire( Etcd\w+)+' packaging/tests/hosts/*.sh | tr ' ' '\n'))
     [ -z "$untested" ] || { log "no host scenario expects these alerts with alerts_fire: ${untested//$'\n'/ }" && return 1; }

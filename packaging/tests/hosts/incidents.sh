@@ -15,11 +15,17 @@ scenario_incident_maintenance_forgotten() {
         assert exits_with 0 ctl host3 start --settle 0 && ends_incident
 }
 
+scenario_incident_announced_reboot_does_not_happen() {
+    assert await 60 take_reboot_lock host1 && alerts_fire EtcdClusterDegraded EtcdDisruptionTooLong &&
+        assert exits_with 0 ctl host1 start --settle 0 && ends_incident
+}
+
 # The quota is an absolute size, so it is set above what the earlier scenarios have written.
 scenario_incident_database_fills_up() {
     local quota
     quota=$(($(status_field host1 dbSize) + 40000000))
-    append_setting "ETCD_QUOTA_BACKEND_BYTES=$quota" host1 && alerts_fire EtcdCheckWarning && assert exits_with 0 ctl host1 restart --settle 0 &&
+    append_setting "ETCD_QUOTA_BACKEND_BYTES=$quota" host1 && assert await 30 restart_pending_is host1 1 &&
+        alerts_fire EtcdCheckWarning && assert exits_with 0 ctl host1 restart --settle 0 &&
         assert grow_database $((quota * 81 / 100)) && alerts_fire EtcdQuotaUsageHigh &&
         assert grow_database $((quota * 951 / 1000)) && alerts_fire EtcdQuotaUsageCritical &&
         assert await 60 exceed_quota && alerts_fire EtcdDatabaseFull || return 1
@@ -34,7 +40,8 @@ scenario_incident_certificate_not_renewed() {
 
 # The agent's clock jumps ahead, so that the only backup is an hour old.
 scenario_incident_backups_fail() {
-    assert exits_with 0 ctl host3 backup now && assert on_host host3 touch /run/clock-jump &&
+    assert restart_agent_with host3 Environment=ETCD_AGENT_BACKUP_INTERVAL=10m && assert await 60 has_keys host1 /etcd-agent/backup/latest 1 &&
+        assert on_host host3 touch /run/clock-jump &&
         assert cc -shared -fPIC -O2 -o "$(host_root host3)/usr/local/lib/clock_jump.so" "$lib_directory/clock_jump.c" &&
         assert restart_agent_with host3 Environment=LD_PRELOAD=/usr/local/lib/clock_jump.so \
             'Environment=ETCD_AGENT_BACKUP_INTERVAL=10m ETCD_AGENT_BACKUP_DIR=/tmp/backups' &&
@@ -191,7 +198,7 @@ scenario_incident_restart_breaks_peer_port() {
     append_setting ETCD_LISTEN_PEER_URLS=https://127.0.0.1:2380 host3 &&
         assert exits_with 1 ctl host3 restart --settle 0 --override preflight --reason test && assert output_contains peer-connectivity &&
         names_cause host1 'port 2380 of host3 are refused' && assert exits_with 3 ctl host1 restart &&
-        alerts_fire EtcdOperationFailed EtcdOperationIncomplete EtcdDisruptionTooLong EtcdClusterDegraded &&
+        alerts_fire EtcdOperationFailed EtcdMemberSick &&
         sed -i '$d' "$(host_root host3)$(settings_file)" && assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
 }
 

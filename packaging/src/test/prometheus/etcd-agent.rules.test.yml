@@ -5,7 +5,7 @@ evaluation_interval: 1m
 # Without this list, promtool evaluates the groups in random order. Symptoms come before their causes, as the worst case.
 group_eval_order: [etcd-operations, etcd-backups, etcd-space, etcd-agent, etcd-cluster]
 tests:
-  # Warnings that no short incident causes: they need a stuck thread, an hour of waiting, or a large database or load.
+  # Warnings that no short incident causes: they need a stuck thread, a long wait, or a large database or load.
   - name: 'EtcdAgentHealthStale: health check is stuck'
     interval: 1m
     input_series:
@@ -181,6 +181,17 @@ tests:
       - expr: 'ALERTS{alertname="EtcdLockWaitTooLong",alertstate="firing"}'
         eval_time: 40m
         exp_samples: []
+  - name: 'EtcdOperationIncomplete: member has not recovered'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="unhealthy"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing"}'
+        eval_time: 16m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing",instance="n1",job="etcd-agent",state="unhealthy",severity="warning"}'
+            value: 1
   # Timing: conditions that end, flap or change before an alert is due.
   - name: 'EtcdAgentDown: agent restart'
     interval: 1m
