@@ -57,7 +57,7 @@ scenario_advice_only_copy_of_lost_writes_is_kept() {
     steps=$output
     [[ $(printed_steps | head -n 1) = *'run on host2 and host3: systemctl stop etcd'* ]] || fail "the first step does not keep the writes: $output" || return 1
     run_printed_step host1 && run_on_terminal host3 'systemctl stop etcd' && output=$steps &&
-        consent=host1,host2,host3 run_printed_step host1 'ctl rebuild' || return 1
+        consent=host2,host3 run_printed_step host1 'ctl rebuild' || return 1
     steps=$output
     for name in host2 host3; do output=$steps && consent=$name run_printed_step "$name" 'ctl join' || return 1; done
     assert restore_cluster_state && assert has_keys host3 /advice/acknowledged/ 20
