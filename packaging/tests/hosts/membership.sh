@@ -120,7 +120,7 @@ scenario_change_peer_scheme() {
     address=$(host_address "$name")
     for scheme in http https; do
         assert on_host "$name" sed -Ei "s|https?://$address:2380|$scheme://$address:2380|" /etc/default/etcd &&
-            assert await 20 prints_step "--peer-urls=$scheme://$address:2380 && etcd-agentctl restart" "$name" diagnose &&
+            assert await 20 prints_step "--peer-urls=$scheme://$address:2380 && etcd-agentctl start" "$name" diagnose &&
             run_printed_step "$name" && assert exits_with 0 member_list && assert output_contains "$name, $scheme://$address:2380" &&
             assert await_idle_cluster || return 1
     done

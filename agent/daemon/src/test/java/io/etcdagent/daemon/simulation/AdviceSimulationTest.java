@@ -350,7 +350,9 @@ class AdviceSimulationTest {
                     commandsOf(cluster.run(host, "restart --allow-outage", Outcome.REFUSED)));
 
             assertEquals(
-                    cluster.memberUpdate(host) + " && etcd-agentctl restart" + (size < 3 ? " --allow-outage" : ""),
+                    size < 3
+                            ? cluster.memberUpdate(host) + " && etcd-agentctl restart --allow-outage"
+                            : "etcd-agentctl stop && " + cluster.memberUpdate(host) + " && etcd-agentctl start",
                     cluster.followAdvice(host));
             cluster.assertPeerUrlIsApplied(host);
         });

@@ -19,9 +19,10 @@ import java.util.Optional;
 
 /**
  * Plans how a changed peer URL takes effect: {@code etcdctl member update}, and then a restart, unless etcd is down or
- * has already been restarted. The update comes first, because it needs a quorum and the preflight requires it.
+ * has already been restarted. A serving member is stopped before the update, unless the update needs its vote.
  *
- * <p>Between the two, no peer can connect to the member. So the update is advised only if the restart can follow.
+ * <p>From the update to the start, no peer can connect to the member. So the update is advised only if the restart can
+ * follow.
  */
 final class PeerUrlPlanner {
 
@@ -92,9 +93,19 @@ final class PeerUrlPlanner {
             return Optional.empty();
         }
         return restartCommand()
-                .map(restart ->
-                        new NextStep(update.purpose() + " and restart etcd", update.command() + " && " + restart))
+                .map(restart -> new NextStep(update.purpose() + " and restart etcd", combine(update, restart)))
                 .map(this::ifListening);
+    }
+
+    /** The others dial the new URL at once, so a leader that still listens on the old one can lose its followers. */
+    private String combine(NextStep update, String restart) {
+        return isServing() && !needsOutage()
+                ? "etcd-agentctl stop && " + update.command() + " && " + Steps.START.command()
+                : update.command() + " && " + restart;
+    }
+
+    private boolean needsOutage() {
+        return target.members().orElseThrow().voters().size() <= 2;
     }
 
     static NextStep updateMemberList(Assessment state, PeerUrlChange change) {
@@ -145,8 +156,7 @@ final class PeerUrlPlanner {
                 && state.disruption().isEmpty()
                 && state.intent() == Intent.NONE;
         if (undisturbed) {
-            boolean outage = target.members().orElseThrow().voters().size() <= 2;
-            return Optional.of("etcd-agentctl restart" + (outage ? " --allow-outage" : ""));
+            return Optional.of("etcd-agentctl restart" + (needsOutage() ? " --allow-outage" : ""));
         }
         // The quorum does not depend on a member that is cut off. Several of them would wait for each other's gates.
         return isServing() ? Optional.empty() : Optional.of(commands.stop() + " && " + Steps.START.command());
