@@ -63,7 +63,9 @@ final class EtcdChannel {
             // After a failed connection attempt, gRPC backs off for up to two minutes and fails calls
             // immediately, so a recovered member would still appear to be down.
             if (current != null && current.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-                drop(current);
+                // Graceful too, so that another thread's pending call fails with the cause and not with the shutdown.
+                current.shutdown();
+                current = null;
             }
             return Optional.ofNullable(current);
         }
