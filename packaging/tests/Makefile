@@ -160,7 +160,7 @@ guard-five: $(native) promtool
 procedures: $(native)
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite procedures
 advice: $(native) etcd-3.6 promtool
-	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite advice
+	$(job) hosts 35 host_tests 450 --etcd 3.5 --suite advice
 incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
 	$(job) hosts 30 host_tests 450 --etcd $* --suite incidents
 security: $(native)
@@ -168,7 +168,7 @@ security: $(native)
 upgrade: $(native) etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7
 	$(job) hosts 30 host_tests 450 --suite upgrade
 membership-3.4 membership-3.7: membership-%: $(native) etcd-%
-	$(job) hosts 20 host_tests 600 --etcd $* --hosts 1 --suite membership
+	$(job) hosts 25 host_tests 600 --etcd $* --hosts 1 --suite membership
 package-hosts: $(native) image-tools
 	$(job) hosts 20 host_tests 900 --suite packages
 ansible: $(native) image-tools
