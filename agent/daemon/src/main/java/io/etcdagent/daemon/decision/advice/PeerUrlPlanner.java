@@ -8,12 +8,14 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
 import java.util.List;
 import java.util.Optional;
 
@@ -93,15 +95,23 @@ final class PeerUrlPlanner {
             return Optional.empty();
         }
         return restartCommand()
-                .map(restart -> new NextStep(update.purpose() + " and restart etcd", combine(update, restart)))
+                .map(restart -> new NextStep(update.purpose() + " and restart etcd", combine(change, restart)))
                 .map(this::ifListening);
     }
 
     /** The others dial the new URL at once, so a leader that still listens on the old one can lose its followers. */
-    private String combine(NextStep update, String restart) {
-        return isServing() && !needsOutage()
-                ? "etcd-agentctl stop && " + update.command() + " && " + Steps.START.command()
-                : update.command() + " && " + restart;
+    private String combine(PeerUrlChange change, String restart) {
+        if (!isServing() || needsOutage()) {
+            return updateMemberList(state, change).command() + " && " + restart;
+        }
+        List<URI> otherEndpoints = state.otherMembers().stream()
+                .filter(other -> !other.learner())
+                .flatMap(other -> target.observation(other.id()).stream())
+                .flatMap(other -> other.endpoint().stream())
+                .toList();
+        return "etcd-agentctl stop && "
+                + EtcdctlCommand.of(otherEndpoints, state.host().config()) + " " + updateArguments(change) + " && "
+                + Steps.START.command();
     }
 
     private boolean needsOutage() {
@@ -110,10 +120,12 @@ final class PeerUrlPlanner {
 
     static NextStep updateMemberList(Assessment state, PeerUrlChange change) {
         return Steps.etcdctl(
-                "If the configured peer URL is right, update the member list",
-                state,
-                "member update " + change.member().id().hex() + " --peer-urls="
-                        + ShellWords.quote(change.joinConfiguredUrls()));
+                "If the configured peer URL is right, update the member list", state, updateArguments(change));
+    }
+
+    private static String updateArguments(PeerUrlChange change) {
+        return "member update " + change.member().id().hex() + " --peer-urls="
+                + ShellWords.quote(change.joinConfiguredUrls());
     }
 
     private boolean isServing() {
