@@ -138,6 +138,27 @@ scenario_etcd_outlives_unit() {
         assert await 30 on_host "$name" test ! -e "/proc/$pid" && assert exits_with 0 ctl "$name" start
 }
 
+# Debian resolves a host's own name to a loopback address. The clone does too, and so sees the original as dead.
+scenario_clone_resolves_peer_name_to_itself() {
+    local original members command
+    original=$(first_follower)
+    expected_down=("$original")
+    sed -i "s/.* $original\$/127.0.1.1 $original/" "$(host_root "$original")/etc/hosts"
+    sed -Ei -e 's|^(ETCD_LISTEN_PEER_URLS)=.*|\1=https://0.0.0.0:2380|' -e 's|^(ETCD_LISTEN_CLIENT_URLS)=.*|\1=https://0.0.0.0:2379|' \
+        -e "s|https://$(host_address "$original"):|https://$original:|" "$(host_root "$original")/etc/default/etcd"
+    assert await 20 prints_step "member update" "$original" diagnose && run_printed_step "$original" && assert await_idle_cluster || return 1
+    members=$(member_list)
+    assert create_clone "$original" /var/lib/etcd /var/lib/etcd-agent /etc/default/etcd /etc/ssl/etcd /etc/hosts || return 1
+    for command in leave "recover --accept-loss $original" "join $(client_url "$(leader_host)") --accept-loss $original"; do
+        # shellcheck disable=SC2086 # split into arguments
+        assert exits_with 3 ctl "$spare" $command --yes && assert output_contains 'may be a clone' && assert [ "$(member_list)" = "$members" ] || return 1
+    done
+    host_destroy "$spare"
+    # The original itself is not taken for a clone.
+    assert on_host "$original" sh -c "systemctl stop etcd && rm -r $(data_directory)/member" &&
+        assert exits_with 0 ctl "$original" recover --dry-run && assert exits_with 0 ctl "$original" recover --yes --settle 0
+}
+
 client_url() { printf 'https://%s:2379\n' "$(host_address "$1")"; }
 add_learner() { etcdctl_with_long_timeout "${cluster_hosts[0]}" member add "$1" --learner --peer-urls "https://$(host_address "$1"):2380" >/dev/null 2>&1; }
 health_mentions() { [[ $(ctl "$1" health 2>&1) = *"$2"* ]]; }

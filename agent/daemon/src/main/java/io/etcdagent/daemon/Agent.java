@@ -54,6 +54,7 @@ import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.AddressProbe;
 import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe.BootstrapPeers;
@@ -333,7 +334,10 @@ public final class Agent implements AutoCloseable {
                 connections,
                 this::endpoint,
                 this::settings,
-                platform.network(),
+                new AddressProbe(
+                        platform.network(),
+                        platform.network().newHttpClient(host.tls(), time::nanos),
+                        host.probeExecutor()),
                 new MemberCache(config.stateDirectory(), time),
                 host.probeExecutor(),
                 time,

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.PortState;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
@@ -65,9 +64,6 @@ public final class ClusterProbe {
 
     /** Connect timeout for probing the ports of an unresponsive member. */
     private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
-
-    /** Timeout for resolving an address and testing whether it belongs to this host. */
-    private static final Duration ADDRESS_TIMEOUT = Duration.ofSeconds(1);
 
     /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
@@ -171,7 +167,7 @@ public final class ClusterProbe {
     private final EtcdConnections connections;
     private final Supplier<URI> localEndpointSource;
     private final Supplier<Optional<LocalMember>> settings;
-    private final Network network;
+    private final AddressProbe addresses;
     private final MemberCache cache;
     private final ExecutorService executor;
     private final Time time;
@@ -197,7 +193,7 @@ public final class ClusterProbe {
             EtcdConnections connections,
             Supplier<URI> localEndpointSource,
             Supplier<Optional<LocalMember>> settings,
-            Network network,
+            AddressProbe addresses,
             MemberCache cache,
             ExecutorService executor,
             Time time,
@@ -207,7 +203,7 @@ public final class ClusterProbe {
         this.localEndpointSource = localEndpointSource;
         this.localEndpoint = localEndpointSource.get();
         this.settings = settings;
-        this.network = network;
+        this.addresses = addresses;
         this.cache = cache;
         this.executor = executor;
         this.time = time;
@@ -260,7 +256,7 @@ public final class ClusterProbe {
         List<MemberObservation> observations = new ArrayList<>();
         Set<MemberId> foreignAddresses = Set.of();
         try {
-            foreignAddresses = findForeignAddresses(list, Optional.empty());
+            foreignAddresses = findForeignAddresses(list.members());
             queryAll(Optional.of(list.clusterId()), list.members().stream().map(ProbeTarget::of), responses, deadline);
             // A member that was forked off still responds with the expected IDs.
             responses.replaceAll(
@@ -271,13 +267,14 @@ public final class ClusterProbe {
                 observations.add(ProbeTarget.of(member).findResponse(responses).toObservation(member));
             }
             probePorts(observations, ProbeTarget::of, responses, deadline);
+            addConnectedElsewhere(foreignAddresses, list.members(), observations);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
         AlarmsResult alarms = readAlarms(observations, true, deadline);
         return ClusterView.builder()
                 .members(Optional.of(list))
-                .foreignAddresses(foreignAddresses)
+                .foreignAddresses(Set.copyOf(foreignAddresses))
                 .observations(List.copyOf(observations))
                 .alarms(alarms.active())
                 .alarmsFailure(alarms.failure())
@@ -316,7 +313,7 @@ public final class ClusterProbe {
         return list.map(MemberList::clusterId).map(dataLoss).orElse(DataLoss.NONE);
     }
 
-    private ClusterView probe(Optional<UnitState> unit, boolean withAlarms) throws InterruptedException {
+    private ClusterView probe(Optional<UnitState> unit, boolean forDecision) throws InterruptedException {
         pendingSwitch.getAndSet(Optional.empty()).ifPresent(Runnable::run);
         localEndpoint = localEndpointSource.get();
         Deadline deadline = time.after(PROBE_TIMEOUT);
@@ -341,8 +338,8 @@ public final class ClusterProbe {
         queryReplacements(responses, deadline);
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
         Optional<MemberList> list = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
-        Set<MemberId> foreignAddresses =
-                list.isPresent() ? findForeignAddresses(list.get(), cache.claimedId()) : Set.of();
+        List<Member> candidates = list.isPresent() ? findCandidates(list.get(), cache.claimedId()) : List.of();
+        Set<MemberId> foreignAddresses = findForeignAddresses(candidates);
         cache.updateCopy(cache.claimedId().filter(foreignAddresses::contains).isPresent()
                 && isCopy(list.orElseThrow(), localResponse.status().isPresent(), unit, deadline));
         // Query any members that were added since the list was cached.
@@ -361,15 +358,18 @@ public final class ClusterProbe {
                 .toList()
                 .forEach(leader -> rejectDivergedFollowers(leader, observations, deadline));
         AlarmsResult alarms = list.isPresent()
-                ? readAlarms(observations, withAlarms, deadline)
+                ? readAlarms(observations, forDecision, deadline)
                 : new AlarmsResult(List.of(), localResponse.statusFailure());
         probePorts(observations, this::targetFor, responses, deadline);
+        if (forDecision) {
+            addConnectedElsewhere(foreignAddresses, candidates, observations);
+        }
         ClusterView view = ClusterView.builder()
                 .members(list)
                 .listAge(confirmed ? Duration.ZERO : cache.listAge())
                 .localId(cache.localId())
                 .originalId(cache.originalId())
-                .foreignAddresses(foreignAddresses)
+                .foreignAddresses(Set.copyOf(foreignAddresses))
                 .observations(List.copyOf(observations))
                 .alarms(alarms.active())
                 .alarmsFailure(alarms.failure())
@@ -417,43 +417,43 @@ public final class ClusterProbe {
         return settings.get().map(member -> ConfiguredMember.of(member, Optional.empty()));
     }
 
-    /** Checks the peer addresses of the members that this host could be taken for. Name resolution may hang. */
-    private Set<MemberId> findForeignAddresses(MemberList list, Optional<MemberId> claimedId)
-            throws InterruptedException {
+    /** Returns the members that this host could be taken for. */
+    private List<Member> findCandidates(MemberList list, Optional<MemberId> claimedId) {
         Optional<Member> claimed = claimedId.flatMap(list::find);
         Optional<ConfiguredMember> configured = configuredMember();
-        List<Member> candidates = list.members().stream()
+        return list.members().stream()
                 .filter(member -> claimed.orElse(member).equals(member)
                         || configured
                                 .filter(local -> local.sharesPeerUrl(member))
                                 .isPresent())
                 .toList();
-        List<Callable<Boolean>> checks = candidates.stream()
-                .<Callable<Boolean>>map(
-                        member -> () -> member.peerUrls().stream().anyMatch(network::isLocal))
-                .toList();
-        List<Future<Boolean>> results = executor.invokeAll(checks, ADDRESS_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
+    }
+
+    private Set<MemberId> findForeignAddresses(List<Member> candidates) throws InterruptedException {
         Set<MemberId> foreign = new HashSet<>();
-        for (int i = 0; i < candidates.size(); i++) {
-            Member member = candidates.get(i);
+        for (Member member : candidates) {
             // A clone's /etc/hosts may still resolve the original's name to a loopback address.
             boolean contradicted = settings.get()
                     .flatMap(local -> PeerUrlChange.find(member, local.settings()))
                     .filter(PeerUrlChange::changesHost)
                     .isPresent();
-            if (contradicted || !isTrue(results.get(i))) {
+            if (contradicted || !addresses.isLocal(member.peerUrls())) {
                 foreign.add(member.id());
             }
         }
-        return Set.copyOf(foreign);
+        return foreign;
     }
 
-    private static boolean isTrue(Future<Boolean> check) throws InterruptedException {
-        try {
-            return check.get();
-        } catch (ExecutionException | CancellationException e) {
-            log.debug("Cannot check an address", e);
-            return false;
+    private void addConnectedElsewhere(
+            Set<MemberId> foreign, List<Member> candidates, List<MemberObservation> observations)
+            throws InterruptedException {
+        for (MemberObservation observation : observations) {
+            Member member = observation.member();
+            if (candidates.contains(member)
+                    && !foreign.contains(member.id())
+                    && addresses.isConnectedElsewhere(observation, observations)) {
+                foreign.add(member.id());
+            }
         }
     }
 
@@ -494,11 +494,7 @@ public final class ClusterProbe {
             return false;
         }
         // Behind NAT, etcd may have started since the unit was read, or may have outlived it.
-        URI endpoint = localEndpoint;
-        List<Callable<Boolean>> check = List.of(() -> network.isLocal(endpoint));
-        return !responds(localTarget(), deadline)
-                || !isTrue(executor.invokeAll(check, ADDRESS_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                        .get(0));
+        return !responds(localTarget(), deadline) || !addresses.isLocal(List.of(localEndpoint));
     }
 
     /** Asks the target again, whatever it has answered before in this probe. */

@@ -564,8 +564,9 @@ public record ClusterView(
     }
 
     /**
-     * Returns whether this host lacks all addresses in the member's peer URLs, could not check them in time, or
-     * advertises another host. Measured only for the members that this host could be taken for.
+     * Returns whether this host lacks all addresses in the member's peer URLs, could not check them in time,
+     * advertises another host, or only resolves their names to itself while the member runs elsewhere.
+     * Measured only for the members that this host could be taken for.
      */
     public boolean hasForeignAddress(Member member) {
         return foreignAddresses.contains(member.id());

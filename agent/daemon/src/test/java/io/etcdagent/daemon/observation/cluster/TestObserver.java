@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdHttp;
 import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -32,7 +33,7 @@ public final class TestObserver implements AutoCloseable {
                 connections,
                 member::clientUrl,
                 Optional::empty,
-                new Network(),
+                new AddressProbe(new Network(), new EtcdHttp(Optional.empty(), System::nanoTime), executor),
                 new MemberCache(stateDirectory, new SystemTime()),
                 executor,
                 new SystemTime(),
