@@ -57,6 +57,9 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 agent_runtime=$(package_runtime)
 host_packages=()
 
+# The package to install instead of the one that packaging/package.sh has built.
+package_file=
+
 # package_name RUNTIME
 package_name() { if [ "$1" = native ]; then echo etcd-agent; else echo etcd-agent-jvm; fi; }
 
@@ -79,7 +82,7 @@ setup_environment() {
     etcd_binaries=packaged
     [ "$(id -u)" = 0 ] || die "root is required for containers and network namespaces"
     require mvn openssl ps flock setsid cc curl python3 ip debootstrap systemd-nspawn
-    agent_package=$(find_package "$agent_runtime" deb) || exit 1
+    agent_package=${package_file:-$(find_package "$agent_runtime" deb)} || exit 1
     [ "$agent_runtime" = native ] || host_packages+=("$java_package")
     client_etcdctl=$(etcd_directory 3.5 || etcd_directory 3.4)/etcdctl
     [ "$1" = 3.4 ] || etcd_binaries=$(etcd_directory "$1") || die "etcd $1 is not available on this machine"
