@@ -44,7 +44,8 @@ public final class AddressProbe {
     /**
      * Returns whether the member runs elsewhere although its peer URL leads to this host. Debian resolves a host's own
      * name to a loopback address, and so does a clone of that host. The leader can tell them apart: it is connected to
-     * the member, while the etcd at that address is down or has no leader.
+     * the member, while the etcd at that address is down or has no leader. If the leader's connections cannot be read,
+     * the address proves nothing, and the result is true.
      */
     boolean isConnectedElsewhere(MemberObservation member, List<MemberObservation> all) throws InterruptedException {
         Optional<URI> leader = all.stream()
@@ -55,8 +56,8 @@ public final class AddressProbe {
             return false;
         }
         Member entry = member.member();
-        return isTrue(() -> entry.peerUrls().stream().noneMatch(network::isSameForAllHosts)
-                && hasActivePeer(leader.get(), entry.id()));
+        return isTrue(() -> entry.peerUrls().stream().noneMatch(network::isSameForAllHosts))
+                && !isTrue(() -> !hasActivePeer(leader.get(), entry.id()));
     }
 
     private boolean hasActivePeer(URI endpoint, MemberId peer) throws IOException {
