@@ -140,13 +140,15 @@ scenario_etcd_outlives_unit() {
 
 # Debian resolves a host's own name to a loopback address. The clone does too, and so sees the original as dead.
 scenario_clone_resolves_peer_name_to_itself() {
-    local original members command
+    local original name members command
     original=$(first_follower)
     expected_down=("$original")
+    for name in "${cluster_hosts[@]}"; do sed -i "s/.* $original\$/$(host_address "$original") $original/" "$(host_root "$name")/etc/hosts"; done
     sed -i "s/.* $original\$/127.0.1.1 $original/" "$(host_root "$original")/etc/hosts"
     sed -Ei -e 's|^(ETCD_LISTEN_PEER_URLS)=.*|\1=https://0.0.0.0:2380|' -e 's|^(ETCD_LISTEN_CLIENT_URLS)=.*|\1=https://0.0.0.0:2379|' \
         -e "s|https://$(host_address "$original"):|https://$original:|" "$(host_root "$original")/etc/default/etcd"
-    assert await 20 prints_step "member update" "$original" diagnose && run_printed_step "$original" && assert await_idle_cluster || return 1
+    assert etcdctl_on "$original" member update "$(member_id "$original")" --peer-urls "https://$original:2380" >/dev/null &&
+        assert on_host "$original" systemctl restart etcd && assert await_idle_cluster || return 1
     members=$(member_list)
     assert create_clone "$original" /var/lib/etcd /var/lib/etcd-agent /etc/default/etcd /etc/ssl/etcd /etc/hosts || return 1
     for command in leave "recover --accept-loss $original" "join $(client_url "$(leader_host)") --accept-loss $original"; do
