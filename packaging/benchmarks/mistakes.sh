@@ -35,8 +35,9 @@ create_spare_certificates() {
     (hosts_work=$ca_directory/foreign && create_ca) && sign_certificate expired-client DNS:client 0 &&
         openssl x509 -in "$ca_directory/ca.pem" -key "$ca_directory/ca-key.pem" -days 0 -out "$ca_directory/expired-ca.pem" || return 1
     for name in "${cluster_hosts[@]}"; do
-        openssl x509 -in "$ca_directory/member-$name.pem" -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" -days 0 \
-            -out "$ca_directory/expired-member-$name.pem" 2>/dev/null || return 1
+        openssl x509 -in "$ca_directory/member-$name.pem" -x509toreq -key "$ca_directory/member-$name-key.pem" -copy_extensions copy |
+            openssl x509 -req -copy_extensions copy -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" -days 0 \
+                -out "$ca_directory/expired-member-$name.pem" 2>/dev/null || return 1
     done
 }
 

@@ -167,6 +167,8 @@ class Case:
         cause = [[noun, self.FILE_STATES[state]], [re.escape(path).replace("host3", r"host\d")]]
         cause += [[setting_pattern(variable[5:].lower().replace("_", "-"))] for variable in naming]
         mistake = Mistake("file", f"{path} is {state}", cause)
+        # An operator who has deleted or overwritten the data has no copy to put back, and must replace the member.
+        mistake.undo_discards_data = path == DATA_DIRECTORY and state != "unreadable"
         for host in self.targets:
             own = self.values[host][naming[0]]
             mistake.make.append(self.damage(host, own, state))

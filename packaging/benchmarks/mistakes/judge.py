@@ -114,8 +114,9 @@ def check_connections(members):
     for host in HOSTS:
         own = [member for member in members if any(address(host) in url for url in member["clientURLs"])]
         others = [member for member in members if member not in own]
-        links += [(host, url, peer_credentials(host)) for url in flatten(member["peerURLs"] for member in others)]
-        links += [(host, url, "$ca_directory/client") for url in flatten(member["clientURLs"] for member in others)]
+        # Both ports serve /version, so only a path of the raft transport shows that a peer URL leads to the right one.
+        links += [(host, f"{url}/raft/probing", peer_credentials(host)) for url in flatten(member["peerURLs"] for member in others)]
+        links += [(host, f"{url}/version", "$ca_directory/client") for url in flatten(member["clientURLs"] for member in others)]
     failures = in_parallel(lambda link: count_failures(*link), links)
     return [f"{count} of {ATTEMPTS} connections from {host} to {url} fail" for (host, url, _), count in zip(links, failures) if count >= ATTEMPTS / 4]
 
@@ -135,6 +136,6 @@ def count_failures(host, url, credentials):
     _, output = shell(
         f"in_network_of {host} curl -s --noproxy '*' --http1.1 --parallel --parallel-max 3 --parallel-immediate --connect-timeout 0.95 --max-time 2"
         f" --cacert $ca_directory/ca.pem --cert {credentials}.pem --key {credentials}-key.pem -H 'Connection: close'"
-        f" -H 'Padding: {PADDING}' -w '\\nstatus %{{http_code}}\\n' '{url}/version?[1-{ATTEMPTS}]'"
+        f" -H 'Padding: {PADDING}' -w '\\nstatus %{{http_code}}\\n' '{url}?[1-{ATTEMPTS}]'"
     )
-    return ATTEMPTS - len(re.findall(r"^status [1-9]", output, re.MULTILINE))
+    return ATTEMPTS - len(re.findall(r"^status 200", output, re.MULTILINE))
