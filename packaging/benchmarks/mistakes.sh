@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures the diagnosis on generated mistakes of operators. See --help.
-# shellcheck disable=SC2016,SC2031,SC2154 # scripts are expanded on the hosts; variables are set by the host library
+# shellcheck disable=SC2016,SC2030,SC2031,SC2154 # scripts are expanded on the hosts; variables belong to the host library
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/tests/hosts/lib.sh
@@ -63,9 +63,9 @@ run_case() {
 setup_hosts() {
     require nft
     [[ ${package_file##*/} != etcd-agent-jvm* ]] || agent_runtime=jvm
-    etcd_directory 3.4 >/dev/null && etcd_directory 3.6 >/dev/null || die "etcd 3.4 and 3.6 are not available on this machine"
+    { etcd_directory 3.4 && etcd_directory 3.6; } >/dev/null || die "etcd 3.4 and 3.6 are not available on this machine"
     setup_cluster 3.4 debian 3
-    create_spare_certificates && for_each_host save_settings || die "cannot prepare the hosts"
+    { create_spare_certificates && for_each_host save_settings; } || die "cannot prepare the hosts"
     export hosts_work run_id bridge_netns ca_directory client_etcdctl agent_package
     export -f on_host host_init_pid host_root host_address in_network_of run_on_bridge etcdctl_on install_agent agent_responds api await
 }
@@ -92,6 +92,7 @@ main() {
     mkdir -p "$directory" || exit
     for ((seed = first; seed < first + count; seed++)); do
         # The lock on the transcript claims the seed.
+        # shellcheck disable=SC2094 # descriptor 9 is only locked
         (
             flock --nonblock 9 && [ ! -e "$directory/$seed.json" ] || exit 0
             run_with_timeout 600 run_case "$seed" "$directory" >"$directory/$seed.txt" 2>&1 9>&- ||

@@ -21,7 +21,7 @@ HEAL_SECONDS = 30
 
 # Commands that the operator runs as printed. Any other operation gets --dry-run, so that the undoing still applies.
 RUN_AS_PRINTED = r"etcd-agentctl (health|diagnose|members|gates|start)\b"
-DRY_RUN = r"etcd-agentctl (restart|stop|recover|rebuild|join|leave|remove|accept-rollback|rolling-restart|defragment|move-leader)\b"
+DRY_RUN = r"etcd-agentctl (restart|stop|recover|rebuild|join|leave|remove|rolling-restart|defragment|move-leader)\b"
 
 started = time.monotonic()
 
@@ -133,7 +133,7 @@ def follow_advice(screen):
     screens, done = [screen], {(screen["host"], screen["command"])}
     while not score.is_refusal(screens[-1]):
         step = next((each for each in score.parse_steps(screens[-1]) if each.applies), None)
-        if not step or not re.match(f"{RUN_AS_PRINTED}|{DRY_RUN}", step.command) or re.search(r"\b[A-Z]{3,}\b|[;&|]", step.command):
+        if not step or not step.hosts or not re.match(f"{RUN_AS_PRINTED}|{DRY_RUN}", step.command) or re.search(r"\b[A-Z]{3,}\b|[;&|]", step.command):
             break
         is_dry_run = re.match(DRY_RUN, step.command)
         command = step.command + (" --dry-run" if is_dry_run and "--dry-run" not in step.command else "")

@@ -58,7 +58,10 @@ def parse_steps(screen):
 def find_hosts(place, description, here):
     named = [host for host in HOSTS if re.search(f"{host}|{address(host)}", place or description)]
     others = [host for host in HOSTS if host != here]
-    return named or (HOSTS if re.search("all|each|every", place) else others)
+    if named or re.search(r"\d+\.\d+\.\d+\.\d+", place):
+        # Nobody can log in at a mistyped address.
+        return named
+    return [here] if "localhost" in place else HOSTS if re.search("all|each|every", place) else others
 
 
 def statements(output):
