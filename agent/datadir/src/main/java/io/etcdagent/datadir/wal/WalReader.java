@@ -18,6 +18,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Arrays;
 import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
@@ -429,14 +430,15 @@ public final class WalReader implements Closeable {
             return firstNonZero(from, to) == to;
         }
 
+        /** Compares whole chunks, because etcd preallocates 64 MB, and every diagnosis of a stopped member reads them. */
         private long firstNonZero(long from, long to) throws IOException {
+            byte[] zeros = new byte[(int) Math.max(0, Math.min(BUFFER_BYTES, to - from))];
             for (long chunkStart = from; chunkStart < to; chunkStart += BUFFER_BYTES) {
                 int length = (int) Math.min(BUFFER_BYTES, to - chunkStart);
                 int start = load(chunkStart, length);
-                for (int i = start; i < start + length; i++) {
-                    if (buffer.get(i) != 0) {
-                        return chunkStart + i - start;
-                    }
+                int nonZero = Arrays.mismatch(buffer.array(), start, start + length, zeros, 0, length);
+                if (nonZero >= 0) {
+                    return chunkStart + nonZero;
                 }
             }
             return to;
