@@ -12,9 +12,9 @@ usage() {
 usage: bash packaging/benchmarks/footprint.sh [--idle SECONDS] [--package FILE]
 
 Measures the agent on three hosts with a real systemd and etcd over TLS: memory after idling (600 s by default) and
-after a rolling restart, idle CPU, time from exec to READY, latency of etcd-agentctl health, and package size. Values for
-etcd and etcdctl are shown for comparison. Missing a performance target does not fail the benchmark. Uses the package in
-packaging/target unless --package is given.
+after a rolling restart, CPU when idle and beside an etcd in a crash loop, time from exec to READY, latency of
+etcd-agentctl health, and package size. Values for etcd and etcdctl are shown for comparison. Missing a performance target
+does not fail the benchmark. Uses the package in packaging/target unless --package is given.
 END
 }
 
@@ -60,8 +60,29 @@ print_row() {
 
 etcdctl_health='ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-host1.pem --key /etc/ssl/etcd/ssl/member-host1-key.pem endpoint health'
 
+# print_cpu WHEN SECONDS TARGET: systemd resets the counter of a unit at each start, so etcd's is shown only if it kept running.
+print_cpu() {
+    local start_time=$SECONDS agent_cpu etcd_cpu invocation comparison=''
+    invocation=$(on_host host1 systemctl show -P InvocationID etcd)
+    agent_cpu=$(cpu_nanos host1 etcd-agent)
+    etcd_cpu=$(cpu_nanos host1 etcd)
+    sleep "$2"
+    [ "$invocation" != "$(on_host host1 systemctl show -P InvocationID etcd)" ] ||
+        comparison="etcd $(percent_of_core "$(($(cpu_nanos host1 etcd) - etcd_cpu))" "$((SECONDS - start_time))") %"
+    print_row "CPU $1, percent of one core" "$(percent_of_core "$(($(cpu_nanos host1 etcd-agent) - agent_cpu))" "$((SECONDS - start_time))")" \
+        % "$3" "$comparison"
+}
+
+# percent_of_core NANOSECONDS SECONDS
+percent_of_core() { awk -v n="$1" -v s="$2" 'BEGIN { printf "%.2f", n / s / 1e7 }'; }
+
+start_crash_loop() {
+    append_setting ETCD_SNAPSHOT_COUNT=many host1 && add_drop_in host1 etcd.service '[Service]' Restart=always RestartSec=10 &&
+        on_host host1 systemctl restart --no-block etcd
+}
+
 main() {
-    local idle=600 package='' start_time agent_cpu etcd_cpu etcdctl_millis
+    local idle=600 package='' etcdctl_millis
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -74,13 +95,7 @@ main() {
     agent_package=${package:-$agent_package}
     scenario_install || die "cannot install the package"
     log "idle for $idle s"
-    start_time=$SECONDS
-    agent_cpu=$(cpu_nanos host1 etcd-agent)
-    etcd_cpu=$(cpu_nanos host1 etcd)
-    sleep "$idle"
-    agent_cpu=$(awk -v n="$(($(cpu_nanos host1 etcd-agent) - agent_cpu))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
-    etcd_cpu=$(awk -v n="$(($(cpu_nanos host1 etcd) - etcd_cpu))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
-    print_row "idle CPU, percent of one core" "$agent_cpu" % 0.2 "etcd $etcd_cpu %"
+    print_cpu idle "$idle" 0.2
     print_memory 'after idling'
     ctl host1 rolling-restart -y >/dev/null || die "the rolling restart failed"
     print_memory 'after a rolling restart'
@@ -92,6 +107,8 @@ main() {
     # shellcheck disable=SC2016 # expanded by dpkg-query
     print_row "installed" "$(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-agent | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
         "etcd-server $(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-server | awk '{ printf "%.1f", $1 / 1024 }') MiB"
+    start_crash_loop || die "cannot change etcd's settings"
+    print_cpu 'in a crash loop' 120 2
 }
 
 main "$@"
