@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.files.Fingerprint;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -81,6 +82,9 @@ public final class NodeMonitor implements AutoCloseable {
 
     private volatile @Nullable NodeMeasurements latest;
     private volatile List<Finding> findings = List.of();
+
+    /** Set while the volumes of etcd's directories are being read. */
+    private volatile @Nullable Deadline volumeDeadline;
 
     /**
      * The resources to measure.
@@ -215,7 +219,13 @@ public final class NodeMonitor implements AutoCloseable {
 
     /** Returns what is wrong with the running local member. Does not block. */
     public List<Finding> findings() {
-        return findings;
+        Deadline deadline = volumeDeadline;
+        // A thread that waits for a FUSE or network file system looks idle, but this monitor then waits too.
+        return deadline != null && deadline.isExpired()
+                ? cluster.get().localId().stream()
+                        .map(id -> Finding.of(Symptom.DISK_HUNG, id, 0))
+                        .toList()
+                : findings;
     }
 
     /**
@@ -237,6 +247,7 @@ public final class NodeMonitor implements AutoCloseable {
         boolean attentive = sick
                 || view.maxCommitIndex() != measuredIndex
                 || vitals().isBusy()
+                || (pid != 0 && view.localId().filter(id -> !isServing(id)).isPresent())
                 || (pid != 0 && time.nanos() - processSeenNanos < interval.toNanos());
         if (pid != measuredPid
                 || !criticalChecks.isEmpty()
@@ -322,10 +333,19 @@ public final class NodeMonitor implements AutoCloseable {
                 quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : sources.quota(),
                 sources.autoCompaction(),
                 history,
-                sources.directories().stream().map(DiskSpace::of).toList(),
+                readVolumes(sources.directories()),
                 readCertificates(sources.certificates()),
                 ProcessStats.read(etcdPid.getAsLong()),
                 time.nanos());
+    }
+
+    private List<DiskSpace> readVolumes(List<Path> directories) {
+        volumeDeadline = time.after(Vitals.MIN_HANG);
+        try {
+            return directories.stream().map(DiskSpace::of).toList();
+        } finally {
+            volumeDeadline = null;
+        }
     }
 
     /** Parses only the files that have changed or were unusable. */

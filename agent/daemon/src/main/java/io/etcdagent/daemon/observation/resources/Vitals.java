@@ -40,7 +40,7 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
     private static final double SLOW_SAMPLE_SECONDS = 0.128;
 
     /** Longer than the timeout of etcd's requests. */
-    private static final Duration MIN_HANG = Duration.ofSeconds(8);
+    static final Duration MIN_HANG = Duration.ofSeconds(8);
 
     private static final double MIN_SLOW_REQUESTS_PER_SECOND = 0.5;
 
