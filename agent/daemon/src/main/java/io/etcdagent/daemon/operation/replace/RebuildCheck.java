@@ -16,9 +16,11 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -200,8 +202,9 @@ public final class RebuildCheck {
             // A restore by etcd 3.4 leaves the previous members in the file, so an unknown ID alone proves nothing.
             boolean known = localEtcd
                             .configuredMember()
-                            .filter(local ->
-                                    local.sharesPeerUrl(stored) || local.name().equals(stored.name()))
+                            .filter(local -> local.sharesPeerUrl(stored)
+                                    || local.name().equals(stored.name())
+                                    || isRestoredWithDefaults(stored, local))
                             .isPresent()
                     || listed.stream()
                             .anyMatch(member -> member.id().equals(stored.id())
@@ -215,6 +218,12 @@ public final class RebuildCheck {
                         listedPeers(cluster),
                         unlisted.entrySet().stream().map(peer -> probe(peer.getValue(), peer.getKey())))
                 .toList();
+    }
+
+    /** A restore without --initial-cluster lists this host's own member at localhost, where no other host can be. */
+    private static boolean isRestoredWithDefaults(Member stored, ConfiguredMember local) {
+        return EtcdSettings.isLoopbackOrWildcard(stored.peerUrls())
+                && !EtcdSettings.isLoopbackOrWildcard(local.peerUrls());
     }
 
     private Stream<Peer> listedPeers(ClusterView cluster) {
