@@ -160,7 +160,7 @@ guard-five: $(native) promtool
 procedures: $(native)
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite procedures
 advice: $(native) etcd-3.6 promtool
-	$(job) hosts 35 host_tests 450 --etcd 3.5 --suite advice
+	$(job) hosts 45 host_tests 450 --etcd 3.5 --suite advice
 incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
 	$(job) hosts 30 host_tests 450 --etcd $* --suite incidents
 security: $(native)

@@ -56,7 +56,7 @@ def operate(commands):
 
 
 def run_ctl(host, command):
-    status, output = shell(f"on_host {host} {command}", timeout=45)
+    status, output = shell(f"on_host {host} env -u COLUMNS {command}", timeout=45)
     return {"host": host, "command": command, "status": status, "output": output}
 
 

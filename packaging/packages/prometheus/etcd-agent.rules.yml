@@ -45,7 +45,7 @@ groups:
         annotations:
           summary: "At least one agent reports that etcd cluster {{ $labels.cluster_id }} has no quorum"
           description: "No voter can serve linearizable reads. Either the cluster cannot accept writes, or the reporting node is partitioned from it."
-          command: "etcd-agentctl health; on a node whose etcd is down: etcd-agentctl diagnose"
+          command: "etcd-agentctl health; on a node whose etcd is down: etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#quorum-lost"
 
       - alert: EtcdSplitBrain
@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) was rolled back"
           description: "The member may be missing acknowledged writes and may have voted twice. The alert fires until the member is replaced or the rollback is accepted."
-          command: "on its node: etcd-agentctl diagnose; etcd-agentctl stop; etcd-agentctl recover --dry-run"
+          command: "on its node: etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#recover-a-member-after-a-disk-snapshot-restore"
 
       - alert: EtcdMemberUnhealthy
@@ -85,7 +85,7 @@ groups:
         annotations:
           summary: "At least one agent reports etcd member {{ $labels.member }} ({{ $labels.member_id }}) as unhealthy"
           description: "The member or its host is unreachable, or the member cannot serve linearizable reads. It is not under maintenance. The cluster's fault tolerance is reduced."
-          command: "etcd-agentctl members; on its node: etcd-agentctl diagnose"
+          command: "etcd-agentctl members; on its node: etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
 
       - alert: EtcdNodeUnavailable
@@ -100,7 +100,7 @@ groups:
         annotations:
           summary: "The etcd member on {{ $labels.instance }} is unavailable"
           description: "The member is down, was removed, has the wrong data, cannot serve linearizable reads, or rejects its agent. It was not stopped for maintenance."
-          command: "etcd-agentctl health; etcd-agentctl diagnose"
+          command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
 
       # The nodes that have a firing alert for a cluster outage or a member failure.
@@ -237,7 +237,7 @@ groups:
         annotations:
           summary: "An operation on {{ $labels.instance }} is incomplete ({{ $labels.state }})"
           description: "cleanup: the disruption record or the rescue timer has not been removed yet. unhealthy: the member has not recovered yet. The agent keeps retrying and rejects other operations."
-          command: "etcd-agentctl health; etcd-agentctl diagnose"
+          command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
       - alert: EtcdRolloutUnsupported
@@ -400,7 +400,7 @@ groups:
         annotations:
           summary: "A {{ $labels.kind }} of etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been running for {{ $value | humanizeDuration }}"
           description: "The disruption record blocks other restarts. The member's agent may be down, or the member may not have recovered."
-          command: "etcd-agentctl lock; on its node: etcd-agentctl health; etcd-agentctl diagnose"
+          command: "etcd-agentctl lock; on its node: etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
       - alert: EtcdLockHeldTooLong

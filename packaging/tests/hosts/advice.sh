@@ -68,7 +68,8 @@ scenario_advice_pasting_cannot_split_cluster() {
     name=$(first_follower)
     pid=$(main_pid "$name" etcd)
     host_disconnect "$name"
-    assert await 60 prints_step 'etcd-agentctl rebuild' "$name" diagnose && assert exits_with 3 ctl "$name" rebuild --dry-run &&
+    assert await 30 prints_step 'Bring back' "$name" health && assert output_lacks rebuild &&
+        assert await 120 prints_step 'etcd-agentctl rebuild --dry-run' "$name" health && assert exits_with 3 ctl "$name" rebuild --dry-run &&
         assert output_contains 'may still be running' && expected_status=3 run_printed_step "$name" &&
         assert output_contains 'rebuild --accept-loss MEMBERS' && consent=y expected_status=1 run_on_terminal "$name" 'etcd-agentctl rebuild' &&
         assert [ "$(main_pid "$name" etcd)" = "$pid" ] && host_reconnect "$name"
@@ -218,7 +219,7 @@ scenario_advice_return_from_finished_upgrade() {
     playbook_upgrade && assert await 60 etcd_has_logged host2 '"cluster-version":"3.5"' && assert for_each_host kill_etcd &&
         assert for_each_host prepare_old_version &&
         consent=host1,host2,host3 run_on_terminal host1 "etcd-agentctl rebuild --backup $backup" || return 1
-    consent=host2 run_printed_step host2 'ctl join' && assert prints_step diagnose host3 health && assert [ "${output/Install etcd/}" = "$output" ] &&
+    consent=host2 run_printed_step host2 'ctl join' && assert prints_step 'ctl join' host3 health && assert output_lacks 'Install etcd' &&
         assert prints_step 'ctl join' host3 diagnose && assert output_contains 'has replaced it' && consent=host3 run_printed_step host3 &&
         assert restore_cluster_state && assert all_members_run "$(release 3.4)"
 }
@@ -254,30 +255,122 @@ scenario_advice_first_boot_with_defaults() {
     assert restore_cluster_state && assert exits_with 0 ctl host3 health
 }
 
+# etcd-io/etcd#1488, #10828: the data belongs to the removed member, so the host has no listed ID to publish under.
+scenario_advice_readded_with_old_data() {
+    expected_down=(host3)
+    assert make_leader host1 && assert write_keys host1 /advice/readded 20 && assert await 30 etcdctl_on host1 member remove "$(member_id host3)" >/dev/null &&
+        shows_first_screen host1 'host3 is not a member' && assert exits_with 0 ctl host1 health &&
+        assert await 30 etcdctl_on host1 member add host3 --peer-urls "https://$(host_address host3):2380" >/dev/null &&
+        assert on_host host3 systemctl restart --no-block etcd || return 1
+    shows_first_screen host1 'host3 is down because its data belongs to' && run_printed_step host1 'ctl recover' &&
+        assert is_healthy_voter host3 && assert has_keys host3 /advice/readded/ 20
+}
+
+# etcd-io/etcd#3009, #11183: the agent is installed on the survivor, after a restart that did not help.
+scenario_advice_two_hosts_gone() {
+    local name
+    assert write_keys host1 /advice/survivor 20 && assert on_host host1 sh -ec 'systemctl stop etcd-agent; rm -r /var/lib/etcd-agent/*' || return 1
+    for name in host2 host3; do host_crash "$name" && host_disconnect "$name"; done
+    assert kill_etcd host1 && assert on_host host1 sh -ec 'systemctl start --no-block etcd; systemctl start etcd-agent' &&
+        shows_first_screen host1 'no quorum, because host2 and host3 do not respond' && assert output_contains 'Bring back host2 or host3' &&
+        consent=host2,host3 run_printed_step host1 'ctl rebuild' && assert has_keys host1 /advice/survivor/ 20 && rejoin_after_crash host2 host3
+}
+
+# etcd-io/etcd#7447, #8169: the restored member is listed at localhost, so the one that is added cannot join.
+scenario_advice_restore_without_peer_urls() {
+    local name
+    assert start_from 3.5 && assert write_keys host1 /advice/restored 20 &&
+        assert etcdctl_with_long_timeout host1 snapshot save "$(host_root host1)/root/saved.db" >/dev/null && assert for_each_host kill_etcd || return 1
+    for name in "${cluster_hosts[@]}"; do assert on_host "$name" rm -r "$(data_directory)" || return 1; done
+    assert on_host host1 sh -ec "etcdutl snapshot restore /root/saved.db --data-dir $(data_directory) 2>/dev/null
+            chown -R etcd: /var/lib/etcd; systemctl start etcd" &&
+        assert await 30 etcdctl_on host1 member add host2 --peer-urls "https://$(host_address host2):2380" >/dev/null &&
+        shows_first_screen host1 'rebuild --dry-run' && assert output_contains 'no quorum' && assert output_contains localhost:2380 &&
+        consent=host2,host3 run_printed_step host1 'ctl rebuild' || return 1
+    for name in host2 host3; do assert await 60 prints_step 'ctl join' "$name" health && consent=$name run_printed_step "$name" 'ctl join' || return 1; done
+    assert restore_cluster_state && assert has_keys host3 /advice/restored/ 20
+}
+
+# The only member adds a second one with a mistyped address, at which a port happens to be open.
+scenario_advice_member_add_costs_quorum() {
+    local name
+    assert make_leader host1 && assert exits_with 0 ctl host3 leave --yes && assert exits_with 0 ctl host2 leave --yes &&
+        assert await 30 etcdctl_on host1 member add host2 --peer-urls "https://$(host_address host1):2381" >/dev/null &&
+        shows_first_screen host1 'rebuild --dry-run' && consent=$(host_address host1) run_printed_step host1 'ctl rebuild' || return 1
+    for name in host2 host3; do assert exits_with 0 ctl "$name" join "$(client_url host1)" --yes --settle 0 || return 1; done
+    assert restore_cluster_state
+}
+
+# Each agent can query only its own member. Sending the operator to the other hosts would be a circle.
+scenario_advice_client_urls_lead_to_localhost() {
+    local name
+    assert for_each_host append_setting ETCD_ADVERTISE_CLIENT_URLS=https://localhost:2379 && assert step_on_each 'systemctl restart etcd' &&
+        shows_first_screen host1 'cannot query them' && assert output_lacks 'etcd-agentctl health' || return 1
+    for name in "${cluster_hosts[@]}"; do sed -i '$d' "$(host_root "$name")$(settings_file)"; done
+    assert step_on_each 'systemctl restart etcd' && assert restore_cluster_state
+}
+
+# The stop that a recovery needs would be refused, and the agent's own endpoint is not at fault for a missing file.
+scenario_advice_no_detours() {
+    local ssl=/etc/ssl/etcd/ssl
+    assert make_leader host1 && assert on_host host3 systemctl stop etcd && assert exits_with 3 ctl host2 recover --dry-run &&
+        assert output_lacks 'etcd-agentctl stop' && assert output_contains 'run on host3' && assert on_host host3 systemctl start etcd || return 1
+    assert on_host host2 sh -ec "mv $ssl/ca.pem /root; : >$ssl/ca.pem; systemctl restart etcd-agent" && assert await 60 agent_responds host2 &&
+        shows_first_screen host2 ca.pem && assert output_lacks ETCD_AGENT_ENDPOINT && assert output_lacks unreachable: &&
+        assert output_lacks firewalls && assert on_host host2 mv /root/ca.pem "$ssl" &&
+        assert on_host host2 systemctl kill -s STOP etcd && shows_first_screen host2 suspended && assert output_lacks Pipeline &&
+        assert on_host host2 systemctl kill -s CONT etcd && assert restore_cluster_state
+}
+
+# rejoin_after_crash HOST…: boots hosts of the old cluster one after the other, and joins each as its agent says.
+rejoin_after_crash() {
+    local name
+    for name; do
+        host_reconnect "$name" && assert host_boot "$name" && assert await 60 prints_step 'ctl join' "$name" health &&
+            consent=$name run_printed_step "$name" 'ctl join' || return 1
+    done
+    assert restore_cluster_state
+}
+
 # --- Following the printed steps -------------------------------------------------------------------
 
-# follow_advice HOST ARGUMENTS…: runs etcd-agentctl, and then each first step, up to one that is not 'diagnose'. Skips
+# follow_advice HOST ARGUMENTS…: runs etcd-agentctl, and then each first step, up to one that is not 'health'. Skips
 # the checks of the host, such as dmesg, that precede a repair.
 follow_advice() {
     local step_host=$1
     output=$(ctl "$@" 2>&1)
     log "$1# etcd-agentctl ${*:2}"$'\n'"$output"
     for _ in 1 2; do
-        [[ $(printed_steps | head -n 1) = *'etcd-agentctl diagnose' ]] || break
-        expected_status=1 run_printed_step "$step_host" || return 1
+        [[ $(printed_steps | head -n 1) = *'etcd-agentctl health' ]] || break
+        expected_status='[45]' run_printed_step "$step_host" || return 1
     done
     run_printed_step "$step_host" ': etcd-agentctl '
 }
 
 # run_printed_step HOST [TEXT]: runs the first step that HOST has printed in $output, or the first one that contains TEXT.
-# The step runs on the first host that it names, which is stored in $step_host.
+# The step runs on the first host that it names, which is stored in $step_host. After a dry run, which may ask for consent
+# and for nothing else, the operator goes ahead.
 run_printed_step() {
     local step
     step=$(printed_steps | grep -F -m 1 -- "${2:-}")
     [[ $step = *': '* ]] || fail "no command was printed: $output" || return 1
     step_host=$1
     [[ ! ${step%%: *} =~ (^[Oo]n|run\ on)\ (host[0-9]) ]] || step_host=${BASH_REMATCH[2]}
-    run_on_terminal "$step_host" "${step#*: }"
+    step=${step#*: }
+    [[ $step != *' --dry-run' ]] || { expected_status='[03]' run_on_terminal "$step_host" "$step" && only_consent_is_missing; } || return 1
+    run_on_terminal "$step_host" "${step% --dry-run}"
+}
+
+only_consent_is_missing() { ! grep -E '^ +FAIL ' <<<"$output" | grep -v loss-accepted || fail "a printed step is refused: $output"; }
+
+# shows_first_screen HOST TEXT: waits until "health" says TEXT, and checks that it fits a terminal and needs no other command.
+shows_first_screen() {
+    await 90 health_mentions "$1" "$2" || fail "health on $1 does not say '$2': $(ctl "$1" health)" || return 1
+    output=$(on_host "$1" env -u COLUMNS etcd-agentctl health 2>&1)
+    log "$1# etcd-agentctl health"$'\n'"$output"
+    assert [ "$(wc -l <<<"$output")" -le 24 ] && assert [ -z "$(grep -v '^ *[eE][tT][cC][dD]' <<<"$output" | grep '.\{81\}')" ] && output_lacks diagnose || return 1
+    output=$(ctl "$1" health 2>&1)
+    return 0
 }
 
 # Prints the last list of steps in $output, one per line.
@@ -289,7 +382,7 @@ printed_steps() {
 }
 
 # run_on_terminal HOST COMMAND: confirms a plan, and types $consent if asked to accept a loss. Without $consent, that
-# question fails the command. Expects $expected_status, by default 0, and stores the screen in $output.
+# question fails the command. Expects the pattern $expected_status, by default 0, and stores the screen in $output.
 run_on_terminal() {
     local screen=$hosts_work/screen status
     rm -f "$screen.status" && : >"$screen"
@@ -298,7 +391,8 @@ run_on_terminal() {
     status=$(cat "$screen.status")
     output=$(tr -d '\r' <"$screen")
     log "$1# $2"$'\n'"$output"
-    [ "$status" = "${expected_status:-0}" ] || fail "unexpected exit status $status"
+    # shellcheck disable=SC2053 # the expected status is a pattern
+    [[ $status = ${expected_status:-0} ]] || fail "unexpected exit status $status"
 }
 
 answer_prompts() {

@@ -80,7 +80,7 @@ expect_diagnosis() { expect_output "diagnose: $1" "$2" etcd-agentctl diagnose; }
 expect_config_output() { expect_output "--check-config: $1" "$2" etcd-agent --check-config; }
 expect_no_config_match() { expect_no_match "--check-config: $1" "$2" etcd-agent --check-config; }
 expect_health() { expect_output "health: $1" "$2" etcd-agentctl health; }
-expect_healthy() { expect_health "the member is healthy" "Member .* is healthy"; }
+expect_healthy() { expect_health "the member is healthy" 'healthy .*[(]this host[)]'; }
 
 # --- Cases, each with its upstream reports ----------------------------------------------------------
 
@@ -170,7 +170,7 @@ case_run_binary_replaced() {
     boot_host
     expect_healthy
     on_host host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && echo >>/usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
-    expect_health "reports the replaced etcd binary" 'restart-pending +Restart pending: /usr/bin/etcd was replaced.*rolling-restart'
+    expect_health "reports the replaced etcd binary" 'restart-pending[)]: Restart pending: /usr/bin/etcd was replaced.*rolling-restart'
 }
 
 # etcd-io/etcd#12887
@@ -187,7 +187,7 @@ case_start_low_file_limit() {
     boot_host
     expect_healthy
     open_connections 120 &
-    await 40 output_matches 'open-files' etcd-agentctl health
+    await 40 output_matches 'usable file descriptors open' etcd-agentctl health
     expect_health "reports the exhausted open file limit and LimitNOFILE=" 'is (degraded|unavailable|unknown).*usable file descriptors open.*LimitNOFILE='
 }
 

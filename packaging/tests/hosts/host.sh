@@ -184,12 +184,13 @@ host_kill() {
 
 has_exited() { ! kill -0 "$1" 2>/dev/null; }
 
-# on_host NAME COMMAND…: runs the command on the host as root, with a clean environment.
+# on_host NAME COMMAND…: runs the command on the host as root, with a clean environment. Its lines are not broken, so
+# that a scenario can search them.
 on_host() {
     local name=$1
     shift
     nsenter -t "$(host_init_pid "$name")" -a env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-        LC_ALL=C.UTF-8 TERM=dumb HOME=/root "$@"
+        LC_ALL=C.UTF-8 TERM=dumb COLUMNS=2000 HOME=/root "$@"
 }
 
 on_host_quietly() { on_host "$@" >/dev/null 2>&1 </dev/null; }

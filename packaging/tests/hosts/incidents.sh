@@ -110,7 +110,7 @@ scenario_incident_rolled_back_disk() {
 # etcd-io/etcd#4637, kubernetes-sigs/kubespray#980
 scenario_incident_root_owned_files() {
     assert on_host host3 sh -c "systemctl stop etcd; chown root $(data_directory)/member/snap/db; systemctl start --no-block etcd" &&
-        names_cause host1 'host3 is down because etcd cannot access its files' && expected_status=1 run_printed_step host1 &&
+        names_cause host1 'host3 is down because etcd cannot access its files' && expected_status='[45]' run_printed_step host1 &&
         run_printed_step host3 chown && follow_advice host3 diagnose && ends_incident
 }
 
@@ -119,7 +119,7 @@ scenario_incident_volume_not_mounted() {
     assert on_host host3 sh -ec 'systemctl stop etcd; mv /var/lib/etcd /srv/volume; mkdir /var/lib/etcd
             mount --bind /srv/volume /var/lib/etcd; systemctl start etcd' && assert await_idle_cluster &&
         assert on_host host3 sh -c 'systemctl stop etcd; umount /var/lib/etcd; systemctl start --no-block etcd' &&
-        names_cause host1 'host3 is down because its volume is not mounted' && expected_status=1 run_printed_step host1 &&
+        names_cause host1 'host3 is down because its volume is not mounted' && expected_status='[45]' run_printed_step host1 &&
         assert output_contains 'mount /var/lib/etcd' && assert on_host host3 mount --bind /srv/volume /var/lib/etcd &&
         follow_advice host3 diagnose && ends_incident
 }
@@ -209,7 +209,7 @@ scenario_incident_forged_finding() {
         '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"rolled-back","action":"recover","since":0}' >/dev/null &&
         assert exits_with 0 ctl host1 health && assert on_host host3 systemctl stop etcd && assert etcdctl_with_long_timeout host1 put "$key" \
         '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"run-reboot","action":"rebuild","since":0}' >/dev/null &&
-        names_cause host1 'host3 is down because of the failure unknown-error' && assert output_lacks reboot && assert output_lacks rebuild &&
+        names_cause host1 'host3 is down because etcd has exited with an error' && assert output_lacks reboot && assert output_lacks rebuild &&
         assert on_host host3 systemctl start etcd etcd-agent && ends_incident
 }
 

@@ -66,7 +66,7 @@ scenario_platform_docker() {
 scenario_platform_without_unit() {
     local command
     assert move_to_containers pod && assert run_runbook 'Use the agent with kubeadm' && assert await_idle_cluster &&
-        assert exits_with 0 on_host host1 etcd-agent --check-config && assert exits_with 0 ctl host1 health && assert output_lacks Warning &&
+        assert exits_with 0 on_host host1 etcd-agent --check-config && assert exits_with 0 ctl host1 health && assert output_lacks Warning: &&
         assert exits_with 0 ctl host1 prefixes && assert output_contains /written &&
         assert exits_with 0 api host1 /metrics && assert output_contains etcd_agent_ && assert check_backup host1 || return 1
     for command in restart stop start 'recover --yes' 'rebuild --yes' 'leave --yes' 'rolling-restart -y'; do

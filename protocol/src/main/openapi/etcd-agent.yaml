@@ -1042,7 +1042,7 @@ components:
 
     HealthReport:
       type: object
-      required: [verdict, cluster, members, node, findings, checks, next]
+      required: [verdict, cluster, members, node, reasons, findings, checks, next]
       properties:
         verdict: { $ref: "#/components/schemas/Verdict", description: The worse of the cluster verdict and the node verdict. }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
@@ -1050,6 +1050,10 @@ components:
           type: array
           items: { $ref: "#/components/schemas/MemberHealth" }
         node: { $ref: "#/components/schemas/NodeHealth" }
+        reasons:
+          type: array
+          description: The reasons of both verdicts and the warnings, each once and most severe first.
+          items: { $ref: "#/components/schemas/Reason" }
         findings:
           type: array
           description: What this agent has measured and the others have published about the members, most severe first.
@@ -1071,6 +1075,33 @@ components:
           type: array
           description: The steps that resolve the reported problems, most useful first.
           items: { $ref: "#/components/schemas/NextStep" }
+
+    Impact:
+      description: |
+        How a reason affects the verdicts. A `problem` makes the cluster or the node unhealthy, a `consequence` follows
+        from a problem in the same report, and a `warning` does not affect the verdicts.
+      type: string
+      x-extensible-enum: [problem, consequence, warning]
+
+    ReasonKind:
+      description: What a reason is about. A later version may add kinds.
+      type: string
+      x-extensible-enum:
+        [other-cluster, lost-writes, quorum, diagnosis, finding, member, leader, alarm, version, member-list, maintenance, unit, check, agent]
+
+    Reason:
+      description: One fact of a health report. Select reasons by their kind, impact and members, never by their message.
+      type: object
+      required: [kind, impact, memberIds, message]
+      properties:
+        kind: { type: string, description: A value of ReasonKind. }
+        impact: { $ref: "#/components/schemas/Impact" }
+        memberIds:
+          type: array
+          description: The members that it is about. Empty if it is about the cluster or the agent.
+          items: { type: string }
+        message: { type: string }
+        logLine: { type: string, description: "The line of etcd's log that shows it. Withheld without the inspect role." }
 
     MemberFinding:
       description: The cause of a problem with one or more members.

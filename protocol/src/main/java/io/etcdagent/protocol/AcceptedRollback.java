@@ -23,7 +23,7 @@ public record AcceptedRollback(
     /** Returns a result with the next steps for its excluded members. */
     public static AcceptedRollback of(
             String clusterId, long revision, List<String> excluded, @Nullable String abortedRollout) {
-        NextStep step = NextStep.diagnose().withPurpose("To see how to add it again");
+        NextStep step = NextStep.findCause().withPurpose("To see how to add it again");
         return new AcceptedRollback(
                 clusterId,
                 revision,

@@ -3,12 +3,15 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The response to {@code GET /v1/health}.
  *
  * @param verdict the worse of the cluster verdict and the node verdict
+ * @param reasons the reasons of both verdicts and the warnings, each once and most severe first. Agents before 0.3.0
+ *     send none
  * @param findings what this agent has measured and the others have published about the members, most severe first
  * @param operation the operation running on this node, if any
  * @param disruption the disruption record as last read from etcd, if any
@@ -24,6 +27,7 @@ public record HealthReport(
         ClusterHealth cluster,
         List<MemberHealth> members,
         NodeHealth node,
+        List<Reason> reasons,
         List<MemberFinding> findings,
         @Nullable OperationView operation,
         @Nullable DisruptionView disruption,
@@ -31,6 +35,26 @@ public record HealthReport(
         @Nullable String coordinationWarning,
         List<CheckView> checks,
         List<NextStep> next) {
+
+    public HealthReport {
+        reasons = Objects.requireNonNullElse(reasons, List.of());
+    }
+
+    public HealthReport withReasons(List<Reason> newReasons) {
+        return new HealthReport(
+                verdict,
+                cluster,
+                members,
+                node,
+                newReasons,
+                findings,
+                operation,
+                disruption,
+                rollout,
+                coordinationWarning,
+                checks,
+                next);
+    }
 
     /** Creates a report whose overall verdict is derived from the cluster and node verdicts. */
     public HealthReport(
@@ -46,6 +70,7 @@ public record HealthReport(
                 cluster,
                 members,
                 node,
+                List.of(),
                 List.of(),
                 null,
                 disruption,
@@ -219,7 +244,11 @@ public record HealthReport(
             @Nullable Double threshold,
             String unit,
             String rationale,
-            @Nullable String remedy) {}
+            @Nullable String remedy) {
+
+        /** The ID of the check of etcd's next start. */
+        public static final String PREFLIGHT = "preflight";
+    }
 
     /** The severity of a check result. */
     public enum CheckState implements WireEnum {

@@ -96,9 +96,9 @@ public record NextStep(
         return new NextStep(action, null, null, null);
     }
 
-    /** Returns the step that diagnoses the local member. */
-    public static NextStep diagnose() {
-        return new NextStep("To find the cause", "etcd-agentctl diagnose");
+    /** Returns the step that shows the diagnosis of the local member, and its next step. */
+    public static NextStep findCause() {
+        return new NextStep("To find the cause", "etcd-agentctl health");
     }
 
     /** Returns a copy to be run on the given host. */
@@ -131,7 +131,7 @@ public record NextStep(
         return new NextStep(newPurpose, command, target, condition);
     }
 
-    /** Returns the step as one line, such as {@code To find the cause, run on etcd-2: etcd-agentctl diagnose}. */
+    /** Returns the step as one line, such as {@code To find the cause, run on etcd-2: etcd-agentctl health}. */
     public String text() {
         if (command == null) {
             return purpose;

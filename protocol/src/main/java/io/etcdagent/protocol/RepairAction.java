@@ -7,7 +7,7 @@ public enum RepairAction implements WireEnum {
     NONE,
     /** An agent is at work. */
     WAIT,
-    /** The evidence is on a disk that has not been read, which may be another host's. */
+    /** The evidence or the next step is on another host, or on a disk that has not been read yet. */
     DIAGNOSE,
     /** The agent has no operation for this: settings, certificates, disks and the network are the operator's. */
     FIX_MANUALLY,

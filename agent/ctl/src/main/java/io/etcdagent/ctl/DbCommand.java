@@ -149,7 +149,7 @@ final class DbCommand {
                     Notice.of("Old revisions take an additional " + FileSize.format(bytes) + ". Largest: "
                                     + largestKeys)
                             .withNext(
-                                    "To discard them (use a lower revision if clients still need them)",
+                                    "To discard them (use a lower revision if clients still need them), with etcd's endpoint and certificates in the ETCDCTL_ variables",
                                     "etcdctl compact " + result.revision())
                             .withNext("To then reclaim the space", "etcd-agentctl defragment --cluster"),
                     Color.PLAIN);

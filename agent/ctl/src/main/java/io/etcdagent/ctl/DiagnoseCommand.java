@@ -14,7 +14,7 @@ import picocli.CommandLine.Command;
 @Command(
         name = "diagnose",
         description = {
-            "Explain why the local member is down or unhealthy",
+            "Show the evidence for the diagnosis of the local member",
             "Works without quorum and while etcd is down. The exit status is 1 if a problem is found."
         },
         footer = {"  etcd-agentctl diagnose", "  etcd-agentctl diagnose -o json | jq -r '.findings[0].id'"})

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
@@ -73,6 +74,7 @@ final class EtcdAgentCtl {
 
     private final Terminal terminal;
     private final InstantSource clock;
+    private final int columns;
 
     /** Created lazily, because help and the offline commands do not need an agent. */
     private @Nullable AgentClient agent;
@@ -85,6 +87,7 @@ final class EtcdAgentCtl {
         this.terminal = terminal;
         this.agentOptions = new AgentOptions(environment);
         this.clock = clock;
+        this.columns = Paragraph.columns(environment);
     }
 
     enum OutputFormat {
@@ -111,6 +114,11 @@ final class EtcdAgentCtl {
                         + System.getProperty("java.version") + ")"
             };
         }
+    }
+
+    /** Returns the width at which text is broken into lines. */
+    int columns() {
+        return columns;
     }
 
     /** Returns the client for the selected agent. */

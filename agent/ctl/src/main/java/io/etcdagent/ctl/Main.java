@@ -24,6 +24,7 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
@@ -287,6 +288,7 @@ public final class Main {
                 notice = Notice.of("Unknown option: " + argument);
             } else if (commandLine.getParent() == null) {
                 notice = Notice.of("Unknown command: " + argument);
+                suggestions = findNearMisses(unmatched.getUnmatched().get(0), subcommands);
             } else if (subcommands.isEmpty()) {
                 notice = Notice.of("Unexpected argument: " + argument);
             } else {
@@ -299,6 +301,29 @@ public final class Main {
         }
         printError(withHelpStep(notice, commandLine));
         return ExitCode.USAGE.code();
+    }
+
+    /** Returns the commands that the word begins, or that one slip of the finger turns into it. picocli's guesses are too loose. */
+    private static List<String> findNearMisses(String word, Collection<String> commands) {
+        if (word.equals("status")) {
+            return List.of("health");
+        }
+        return commands.stream()
+                .filter(command -> (word.length() > 2 && command.startsWith(word)) || isOneSlipAway(word, command))
+                .toList();
+    }
+
+    /** A slip adds, drops or replaces a letter, or swaps two. */
+    private static boolean isOneSlipAway(String word, String command) {
+        int start = Arrays.mismatch(word.toCharArray(), command.toCharArray());
+        String typed = word.substring(Math.max(0, start));
+        String meant = command.substring(Math.max(0, start));
+        if (typed.length() > 1 && meant.equals("" + typed.charAt(1) + typed.charAt(0) + typed.substring(2))) {
+            return true;
+        }
+        String typedRest = typed.isEmpty() ? "" : typed.substring(1);
+        String meantRest = meant.isEmpty() ? "" : meant.substring(1);
+        return typedRest.equals(meantRest) || typedRest.equals(meant) || typed.equals(meantRest);
     }
 
     private ExitCode report(CommandException e, CommandLine commandLine) {

@@ -1,12 +1,15 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -16,7 +19,7 @@ import java.util.stream.Stream;
  * <pre>
  * Restart refused. Nothing was stopped.
  *   others-healthy  e3 (dcde0b7d26026c29) is unreachable: connection refused.
- * Next: on e3, run: etcd-agentctl diagnose
+ * Next: on e3, run: etcd-agentctl health
  * </pre>
  *
  * <p>A gate that fails only because another gate fails is not listed.
@@ -107,12 +110,25 @@ final class NoticeLayout {
 
     /** Formats the commands to run next, without duplicates. */
     static List<String> formatNextSteps(List<NextStep> steps) {
-        List<String> texts = steps.stream().map(NextStep::text).distinct().toList();
-        if (texts.size() <= 1) {
-            return texts.stream().map(text -> "Next: " + decapitalize(text)).toList();
-        }
-        List<String> lines = new ArrayList<>(List.of("Next:"));
-        lines.addAll(indent(texts));
+        return formatNextSteps(steps, Integer.MAX_VALUE);
+    }
+
+    /** Also breaks long lines. A command is never broken, so that it can be pasted. */
+    static List<String> formatNextSteps(List<NextStep> steps, int columns) {
+        Map<String, NextStep> distinct = new LinkedHashMap<>();
+        steps.forEach(step -> distinct.putIfAbsent(step.text(), step));
+        List<String> lines = new ArrayList<>(distinct.size() > 1 ? List.of("Next:") : List.of());
+        distinct.forEach((text, step) -> {
+            String line = distinct.size() > 1 ? INDENT + text : "Next: " + decapitalize(text);
+            String indent = INDENT.repeat(distinct.size() > 1 ? 3 : 4);
+            String command = step.command();
+            if (command == null || Paragraph.fits(line, columns)) {
+                lines.addAll(Paragraph.wrap(line, indent, columns));
+            } else {
+                lines.addAll(Paragraph.wrap(line.substring(0, line.length() - command.length() - 1), indent, columns));
+                lines.add(indent + command);
+            }
+        });
         return lines;
     }
 

@@ -190,7 +190,7 @@ final class OperationCommands {
                 "Replace the local member if its data is lost or rolled back",
                 "The new member copies its data from the other members, and the old data is kept. This also works on"
                         + " a new host whose etcd has the name and peer URL of the lost member. To check whether"
-                        + " recovery is needed, run 'etcd-agentctl diagnose'.",
+                        + " recovery is needed, run 'etcd-agentctl health'.",
                 "The old member is removed permanently. Refused while the local member is responding (run 'stop' first),"
                         + " while another member is unhealthy, or without quorum (see 'rebuild'). If"
                         + " the member was stopped for maintenance, the recovery also ends the maintenance.",

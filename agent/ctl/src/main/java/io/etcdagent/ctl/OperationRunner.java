@@ -104,7 +104,7 @@ final class OperationRunner {
             }
             Color color = color(operation.state());
             terminal.print(
-                    request.dryRun()
+                    request.dryRun() && !prompting
                             ? NoticeLayout.formatWithAllGates(notice, color, operation.gates())
                             : NoticeLayout.format(notice, color, operation.gates()));
         }

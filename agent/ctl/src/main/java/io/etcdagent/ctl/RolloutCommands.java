@@ -297,11 +297,11 @@ final class RolloutCommands {
     static ExitCode start(EtcdAgentCtl ctl, RolloutRequest request, boolean confirmed, boolean detach)
             throws AgentException, CommandException, IOException, InterruptedException {
         if (request.dryRun()) {
-            return showPlan(ctl, request);
+            return showPlan(ctl, request, /* prompting= */ false);
         }
         if (!confirmed) {
             ctl.requireInteractive();
-            if (showPlan(ctl, request.withDryRun(true)) != ExitCode.OK) {
+            if (showPlan(ctl, request.withDryRun(true), /* prompting= */ true) != ExitCode.OK) {
                 return ExitCode.REFUSED;
             }
             if (!ctl.terminal().confirm("Start the rollout?")) {
@@ -312,9 +312,10 @@ final class RolloutCommands {
         return detach ? show(ctl, initialState) : watch(ctl, initialState);
     }
 
-    private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request) throws AgentException, CommandException {
+    private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request, boolean prompting)
+            throws AgentException, CommandException {
         RolloutView plan = submit(ctl, request);
-        show(ctl, plan);
+        ctl.print(plan, view -> RolloutFormatter.format(view, ctl.now(), !prompting));
         return plan.gates().stream().allMatch(GateView::passed) ? ExitCode.OK : ExitCode.REFUSED;
     }
 

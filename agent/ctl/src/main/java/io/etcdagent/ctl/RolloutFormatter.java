@@ -39,16 +39,23 @@ final class RolloutFormatter {
 
     /** Formats a rollout or a plan in full. */
     static List<String> format(RolloutView rollout, Instant now) {
+        return format(rollout, now, true);
+    }
+
+    static List<String> format(RolloutView rollout, Instant now, boolean withPassedGates) {
         List<String> lines = new ArrayList<>(formatSummary(rollout));
         if (rollout.state() != RolloutState.PLANNED) {
             lines.add("  " + formatRequest(rollout));
         }
         lines.addAll(formatUpgrade(rollout));
         lines.addAll(formatMembers(rollout, now));
-        if (!rollout.gates().isEmpty()) {
+        List<String> gates = withPassedGates
+                ? NoticeLayout.formatAllGates(rollout.gates())
+                : NoticeLayout.formatFailedGates(rollout.gates());
+        if (!gates.isEmpty()) {
             lines.add("Gates" + (rollout.upgrade() == null ? " on this node" : "")
                     + " (each member checks them again before it is stopped):");
-            lines.addAll(NoticeLayout.formatAllGates(rollout.gates()));
+            lines.addAll(gates);
         }
         lines.addAll(formatFooter(rollout));
         return lines;

@@ -114,12 +114,12 @@ final class WalCommand {
                 lines.add("Do not modify these files.");
                 lines.addAll(NoticeLayout.formatNextSteps(List.of(
                         new NextStep("To check for disk errors", "dmesg -T | tail -50"),
-                        NextStep.diagnose(),
+                        NextStep.findCause(),
                         new NextStep("To preview the member replacement", "etcd-agentctl recover --dry-run"))));
             } else if (wal.corruptions().stream()
                     .anyMatch(corruption -> corruption.etcdAction() == EtcdAction.TRUNCATE)) {
                 lines.addAll(NoticeLayout.formatNextSteps(
-                        List.of(new NextStep("Before you start etcd, run", "etcd-agentctl diagnose"))));
+                        List.of(new NextStep("Before you start etcd, run", "etcd-agentctl health"))));
             }
             return lines;
         }

@@ -54,7 +54,8 @@ final class CtlRun {
                 () -> {
                     int code = Main.run(
                             terminal,
-                            Map.of(AgentOptions.SOCKET_VARIABLE, socket.toString()),
+                            // Line breaks would depend on the lengths of names and paths, which differ between runs.
+                            Map.of(AgentOptions.SOCKET_VARIABLE, socket.toString(), "COLUMNS", "2000"),
                             InstantSource.system(),
                             split(commandLine));
                     // Output with --raw might not end with a newline.

@@ -30,8 +30,11 @@ import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.FakeAgent.Script;
@@ -82,17 +85,43 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
-    void health_longCause_fitsFirstLineAndLeavesIdsToTable() throws IOException {
-        String reason = UNHEALTHY_MEMBER.name() + " (" + UNHEALTHY_MEMBER.id() + ") is down because " + "x".repeat(45);
-        ClusterHealth cluster =
-                new ClusterHealth("cdf8", Verdict.DEGRADED, List.of(reason + " (reported by e3, 4 s ago)."), null);
-        startAgent(json(new HealthReport(cluster, List.of(UNHEALTHY_MEMBER), HEALTHY_NODE, null, null)));
+    void health_incident_showsCausesAndStepsIn80Columns() throws IOException {
+        MemberHealth local = new MemberHealth(
+                "1f", "etcd-1", "https://a:2379", MemberVerdict.HEALTHY, true, false, 7, 7, 4096, 0, "3.4.23", null);
+        String command = "etcdctl " + "--long-option ".repeat(6) + "move-leader 2f";
+        startAgent(json(new HealthReport(
+                        new ClusterHealth("cdf8", Verdict.DEGRADED, List.of(), null),
+                        List.of(UNHEALTHY_MEMBER, local),
+                        HEALTHY_NODE,
+                        null,
+                        null,
+                        List.of(),
+                        List.of(new NextStep("To speed up writes", command), NextStep.manual("Repair the disk")))
+                .withReasons(List.of(
+                        Reason.problem(
+                                        ReasonKind.FINDING,
+                                        "The disk of etcd-1 is so slow that a write takes longer than anyone would wait.")
+                                .about(List.of("1f"))
+                                .withLogLine("slow fdatasync"),
+                        Reason.problem(ReasonKind.MEMBER, "etcd-2 cannot serve reads.")
+                                .consequenceIf(true),
+                        Reason.warning(ReasonKind.AGENT, "Work is pending.")))));
 
-        assertEquals(
-                List.of(
-                        "Cluster is degraded: " + UNHEALTHY_MEMBER.name() + " is down because " + "x".repeat(45),
-                        "    (reported by e3, 4 s ago)."),
-                ctl("health").out().lines().limit(2).toList());
+        assertEquals(new CtlResult(5, """
+                Cluster is degraded: The disk of etcd-1 is so slow that a write takes longer
+                    than anyone would wait.
+                  etcd's log: slow fdatasync
+                Warning: Work is pending.
+
+                NAME    VERDICT    ROLE    VERSION  DB SIZE
+                etcd-1  degraded   leader  3.4.23   4.0 KiB   (this host)
+                etcd-2  unhealthy  voter   3.4.23   24.4 MiB
+                Next:
+                  To speed up writes:
+                      %s
+                  Repair the disk
+                """.formatted(command), ""), ctl("health"));
+        assertOutContains("  etcd-2 cannot serve reads.\n", ctl("health", "--detail"));
     }
 
     @Test
@@ -112,9 +141,9 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertEquals(5, assertOutContains("""
                 ID  NAME    VERDICT    ROLE     VERSION  RAFT INDEX  APPLIED  DB SIZE   IN USE    ENDPOINT
-                2f  etcd-2  unhealthy  voter    3.4.23   12345       12001    24.4 MiB  16.0 KiB  https://10.0.0.2:2379
                 4f  -       unstarted  learner  -        -           -        -         -         -
-                """, ctl("health")));
+                2f  etcd-2  unhealthy  voter    3.4.23   12345       12001    24.4 MiB  16.0 KiB  https://10.0.0.2:2379
+                """, ctl("health", "--detail")));
         assertEquals(
                 1,
                 ctl("health")
@@ -136,10 +165,8 @@ final class InspectCommandsTest extends CtlFixture {
         startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)));
 
         assertEquals(new CtlResult(5, """
-                Member etcd-1 (1f) on host1 is unavailable: etcd.service has failed (Result: exit-code)
+                Host host1 is unavailable: etcd.service has failed (Result: exit-code)
                 Cluster is healthy
-
-                No member list is available.
                 """, ""), ctl("health"));
         assertEquals(
                 new CtlResult(5, "cluster may be unhealthy: failed to list members\n", ""),
@@ -166,11 +193,10 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertTrue(warnings.endsWith("""
 
-                  critical  quota-usage    Message.
-                                           Defragment.
-                  warning   fsync-latency  Message.
+                Warning (fsync-latency): Message.
                 """), warnings);
         for (String text : List.of(
+                "critical  quota-usage",
                 "ok        certificate-expiry",
                 "unknown   peer-round-trip",
                 "Threshold: 80%. Rationale.",
@@ -193,12 +219,13 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
-    void health_coordinationWarning_isPrinted() throws IOException {
+    void health_agentWithoutTypedReasons_printsItsWarning() throws IOException {
         startAgent(json(new HealthReport(
                 Verdict.HEALTHY,
                 HEALTHY_CLUSTER,
                 List.of(),
                 HEALTHY_NODE,
+                List.of(),
                 List.of(),
                 null,
                 null,
@@ -217,7 +244,7 @@ final class InspectCommandsTest extends CtlFixture {
                 json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), false, 0, List.of(agent))));
 
         assertEquals(
-                List.of("AGENT", "0.1.0", "-"),
+                List.of("AGENT", "-", "0.1.0"),
                 ctl("members")
                         .out()
                         .lines()
@@ -281,7 +308,7 @@ final class InspectCommandsTest extends CtlFixture {
         CtlResult result = ctl("accept-rollback", "--accept-loss", "etcd-3");
 
         assertOutContains("Rollout r-1 was aborted.", result);
-        assertEquals(0, assertOutContains("run on etcd-3: etcd-agentctl diagnose", result));
+        assertEquals(0, assertOutContains("run on etcd-3: etcd-agentctl health", result));
     }
 
     /** etcd-agent-guard relies on the exit status. */

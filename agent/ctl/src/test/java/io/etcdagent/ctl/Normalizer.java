@@ -4,6 +4,7 @@ import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.ctl.terminal.Table;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
 import java.util.function.UnaryOperator;
@@ -18,7 +19,7 @@ final class Normalizer implements UnaryOperator<String> {
 
     /** Matches a table that contains IDs or timestamps, or the member rows of a rollout. */
     private static final Pattern TABLE =
-            Pattern.compile("(?m)^(ID|MEMBER|FILE|LEASE)  .*\\n(\\S+  .*\\n)*|^(  [.>+x-]  .*\\n)+");
+            Pattern.compile("(?m)^(ID|NAME(?=  +VERDICT)|MEMBER|FILE|LEASE)  .*\\n(\\S+  .*\\n)*|^(  [.>+x-]  .*\\n)+");
 
     private static final Pattern COLUMN_GAP = Pattern.compile(" {2,}");
     private static final Set<String> COUNTER_COLUMNS = Set.of("RAFT INDEX", "APPLIED", "REVISION");
@@ -47,7 +48,7 @@ final class Normalizer implements UnaryOperator<String> {
             addLiteral(node.agent().name(), "etcd-" + node.number());
             addLiteral(node.memberId(), "<id-" + node.number() + ">");
         }
-        addRule("(?<=\\b[oO]n |\\bIf |  )" + Pattern.quote(hostname) + "(?![\\w/-])", "<host>");
+        addRule("(?<=\\b[oO]n |\\bIf |\\bHost |  )" + Pattern.quote(hostname) + "(?![\\w/-])", "<host>");
     }
 
     private void addValueRules() {
@@ -74,6 +75,8 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?m)(?<=  )/etcd-agent/.*$", "<agent-keys>");
         // The members in a database file are ordered by their IDs, which differ between runs.
         addRule("members: etcd-\\d(, etcd-\\d)+", "members: <members>");
+        // The real names, by which members are sorted, are not in the order of their replacements.
+        addRule("etcd-3( and | or )etcd-2\\b(?! \\()", "etcd-2$1etcd-3");
         // Either of two equally healthy members may be chosen.
         addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d \\(<id-\\d>\\)", "$1<member>");
         addRule("(?m)^(Last lines of the etcd log.*\\n)(  .*\\n)+", "$1  <etcd log>\n");
@@ -89,8 +92,6 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
         addRule("(?m)^  <elapsed>  (snapshot +received|bootstrap +staged) .*\\n", "");
         addRule("(?m)^  > etcd-.*\\n", "");
-        // Whether the first line of health is too long depends on the name of the machine.
-        addRule("(?m)^((?:Cluster|Member .*) is \\w+: .*)\\n {4}", "$1 ");
         addRule("(\\(reported by [^,]+), [^)]+ ago\\)", "$1, <age> ago)");
         // On a busy machine, etcd mistakes a delayed probe for clock drift.
         addRule("(?m)^\\nALSO clock-drift: .*\\n(  .*\\n)+", "");
@@ -116,9 +117,14 @@ final class Normalizer implements UnaryOperator<String> {
     /** Realigns a table, whose column widths depend on the replaced values, and masks its counter columns. */
     private static String realign(String text) {
         String indent = text.startsWith(" ") ? "  " : "";
-        List<String[]> rows =
-                text.lines().map(line -> COLUMN_GAP.split(line.strip(), -1)).toList();
+        List<String[]> rows = text.lines()
+                .map(line -> COLUMN_GAP.split(line.strip(), -1))
+                .collect(Collectors.toCollection(ArrayList::new));
         String[] headings = rows.get(0);
+        int name = List.of(headings).indexOf("NAME");
+        if (name >= 0 && List.of(headings).contains("VERDICT")) {
+            rows.subList(1, rows.size()).sort(Comparator.comparing(row -> row[name]));
+        }
         Table table = new Table();
         for (String[] row : rows) {
             for (int i = 0; i < Math.min(row.length, headings.length); i++) {

@@ -16,6 +16,8 @@ final class UsageGoldenTest extends CtlFixture {
 
     private static final List<String> USAGE_ERRORS = List.of(
             "helth",
+            "status",
+            "fix",
             "health extra",
             "health -o xml",
             "health --host db1",

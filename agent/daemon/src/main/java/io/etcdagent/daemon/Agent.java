@@ -3,8 +3,12 @@ package io.etcdagent.daemon;
 import static io.etcdagent.daemon.observation.cluster.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
+import io.etcdagent.daemon.api.AgentProblems;
 import io.etcdagent.daemon.api.DataApi;
 import io.etcdagent.daemon.api.HealthApi;
+import io.etcdagent.daemon.api.HealthCheck;
+import io.etcdagent.daemon.api.HealthReports;
+import io.etcdagent.daemon.api.LocalChecks;
 import io.etcdagent.daemon.api.LockApi;
 import io.etcdagent.daemon.api.OperationsApi;
 import io.etcdagent.daemon.api.RolloutsApi;
@@ -18,24 +22,22 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.config.KeySpace;
 import io.etcdagent.daemon.config.SelfRestart;
-import io.etcdagent.daemon.decision.advice.FindingSteps;
-import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+import io.etcdagent.daemon.decision.assessment.StoredMembers;
+import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.Diagnostics;
 import io.etcdagent.daemon.decision.diagnosis.DiskReader;
 import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
 import io.etcdagent.daemon.decision.nextstart.PendingRestartCheck;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
 import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
-import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
@@ -44,7 +46,6 @@ import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.keyspace.DataReader;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
-import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.Volumes;
@@ -57,20 +58,16 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.AddressProbe;
 import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe;
-import io.etcdagent.daemon.observation.cluster.ClusterProbe.BootstrapPeers;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
-import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthReporter;
 import io.etcdagent.daemon.observation.cluster.MemberCache;
-import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.cluster.PeerDialer;
 import io.etcdagent.daemon.observation.cluster.RecentEvents;
-import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
 import io.etcdagent.daemon.observation.resources.LinkProbe;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
@@ -105,7 +102,6 @@ import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.operation.rollout.UpgradeSteps;
 import io.etcdagent.protocol.AgentView;
-import io.etcdagent.protocol.Notice;
 import java.net.URI;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
@@ -114,7 +110,6 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.ExecutorService;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 
 /**
  * The composition root: creates the agent's components in the order in which a decision flows through them, and starts
@@ -170,6 +165,7 @@ public final class Agent implements AutoCloseable {
     private final PreflightMonitor preflightMonitor;
     private final ReplacementServices replacement;
     private final HostAssessor assessor;
+    private final DiagnosisMonitor diagnoses;
 
     // Operations
     private final Backups backups;
@@ -181,6 +177,7 @@ public final class Agent implements AutoCloseable {
     private final Optional<DefragmentScheduler> defragmentScheduler;
 
     // API
+    private final HealthCheck healthCheck;
     private final SelfRestart selfRestart;
     private final AgentApi api;
 
@@ -209,7 +206,7 @@ public final class Agent implements AutoCloseable {
         registry = newRegistry();
         otherClusters = new OtherClusterDetector(
                 connections,
-                bootstrapPeers().clientUrls(),
+                settings().map(member -> member.guessPeerClientUrls(endpoint())).orElse(List.of()),
                 cluster::latestView,
                 cluster::switchTo,
                 members -> cluster.preview(members, rollbacks::publishedLosses),
@@ -234,17 +231,12 @@ public final class Agent implements AutoCloseable {
                 time);
         replacement = newReplacementServices();
         assessor = newAssessor();
+        diagnoses = new DiagnosisMonitor(assessor, cluster, time);
 
         backups = newBackups();
         services = newOperationServices();
         operations = newOperations();
-        findings = new FindingExchange(
-                cluster.sharedState(),
-                keys,
-                operations::intent,
-                () -> assessor.examine(operations.intent()),
-                registry::lease,
-                time);
+        findings = new FindingExchange(cluster.sharedState(), keys, registry, time);
         guard = new Guard(services, cluster.health(), operations, time);
         rollouts = newRollouts();
         defragmentScheduler = config.defragmentWindow()
@@ -257,45 +249,20 @@ public final class Agent implements AutoCloseable {
                 cluster::latestView,
                 () -> host.supervised() && operations.current().isEmpty());
         cluster.health().setUnitListener(selfRestart::onUnitState);
+        healthCheck = newHealthCheck();
         api = newApi();
     }
 
     // ---- lifecycle ----
 
     public void start() {
-        ConnectionProbe newConnections = new ConnectionProbe(
-                connections,
-                host.tls(),
-                new PeerDialer(this::settings, platform.network(), time),
-                host.probeExecutor(),
-                time);
-        LinkProbe links =
-                new LinkProbe(platform.network().newHttpClient(host.tls(), time::nanos), host.probeExecutor(), time);
-        RecentEvents events = new RecentEvents(host.unit());
-        // These steps complete each health check, in this order.
-        cluster.health()
-                .start(
-                        (view, unit, onDemand) -> onDemand
-                                ? rollbacks.recheck(unit.map(state -> rollbacks.recheckStartup(view, state))
-                                        .orElse(view))
-                                : view,
-                        (view, unit, onDemand) -> rollbacks.withMarks(view),
-                        (view, unit, onDemand) -> switchToRestoredCluster(otherClusters.annotate(view)),
-                        newConnections::apply,
-                        (view, unit, onDemand) -> links.apply(view, onDemand),
-                        (view, unit, onDemand) -> events.apply(
-                                view, unit, cluster.sharedState().disruption().state()),
-                        (view, unit, onDemand) -> findings.annotate(view.withFindings(hostFindings(view)), unit),
-                        (view, unit, onDemand) -> {
-                            preflightMonitor.onHealthCheck(view, unit);
-                            return guard.track(
-                                    view, cluster.sharedState().disruption().state());
-                        });
+        cluster.health().start(healthCheck);
         cluster.sharedState().start();
         otherClusters.start();
 
         nodeMonitor.start();
         preflightMonitor.start();
+        diagnoses.start();
         rollbacks.start(cluster.health()::latestFull, cluster.sharedState(), config.healthInterval());
         operations.start();
         registry.start();
@@ -316,6 +283,7 @@ public final class Agent implements AutoCloseable {
         operations.close();
         backups.close();
         findings.close();
+        diagnoses.close();
         diskSpace.close();
         registry.close();
         rollbacks.close();
@@ -342,7 +310,7 @@ public final class Agent implements AutoCloseable {
                 host.probeExecutor(),
                 time,
                 rollbacks::lossesIn,
-                this::bootstrapPeers);
+                new StoredMembers());
         HealthMonitor health = new HealthMonitor(
                 probe,
                 host.unit(),
@@ -350,12 +318,6 @@ public final class Agent implements AutoCloseable {
                 config.healthInterval(),
                 time);
         return new ClusterAccess(probe, health, connections, this::endpoint, keys, config.healthInterval(), time);
-    }
-
-    private BootstrapPeers bootstrapPeers() {
-        return settings()
-                .map(member -> new BootstrapPeers(member.initialPeerUrls(), member.guessPeerClientUrls(endpoint())))
-                .orElse(BootstrapPeers.NONE);
     }
 
     /** Returns the age at which a health observation is considered stale. */
@@ -392,29 +354,6 @@ public final class Agent implements AutoCloseable {
                 config.thresholds(),
                 platform.nodeCheckInterval(),
                 time);
-    }
-
-    /**
-     * Returns what was measured on this host. A failed connection of the agent explains one of etcd, and so does
-     * data for which the peers reject etcd.
-     */
-    private List<Finding> hostFindings(ClusterView view) {
-        boolean explained = view.findings().stream().anyMatch(Finding::isOutboundFailure)
-                || preflightMonitor.latestReport().has(PreflightFinding.Kind.WRONG_DATA);
-        return Stream.concat(
-                        nodeMonitor.findings().stream()
-                                .filter(finding -> !explained || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT),
-                        preflightMonitor.findings(view))
-                .toList();
-    }
-
-    /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
-    private ClusterView switchToRestoredCluster(ClusterView view) {
-        rollbacks
-                .acceptedSuccessor(view)
-                .map(list -> PersistedMembers.of(list, view.localId(), time.now()))
-                .ifPresent(members -> cluster.requestSwitch(Optional.of(members)));
-        return view;
     }
 
     // ---- decisions ----
@@ -507,8 +446,6 @@ public final class Agent implements AutoCloseable {
                         EtcdctlCommand.of(endpoint.map(List::of).orElseGet(latestView()::servingEndpoints), settings()),
                 () -> host.preflight().check(cluster.checkedView()),
                 pendingRestart::check,
-                observation -> assessor.assess(observation, Intent.OPERATING),
-                assessor::nextSteps,
                 identity::configuredMember,
                 identity::node,
                 cluster::latestView,
@@ -522,11 +459,13 @@ public final class Agent implements AutoCloseable {
         return new OperationServices(
                 localEtcd,
                 observer,
+                diagnoses,
                 connections,
                 etcd,
                 keys,
                 coordination,
-                new MemberLifecycle(localEtcd, observer, connections, coordination, config.verifyTimeout(), time),
+                new MemberLifecycle(
+                        localEtcd, observer, diagnoses, connections, coordination, config.verifyTimeout(), time),
                 new GateCheck(localEtcd, observer, coordination),
                 new HookRunner(host.hooks(), config.hookTimeout()));
     }
@@ -575,12 +514,12 @@ public final class Agent implements AutoCloseable {
     // ---- API ----
 
     private AgentApi newApi() {
-        HealthApi healthApi = newHealthApi();
+        HealthReports reports = newHealthReports();
         AgentMetrics metrics = new AgentMetrics(
                 host.identity().agentVersion(),
                 counters,
                 cluster.health(),
-                healthApi::health,
+                reports::of,
                 nodeMonitor,
                 cluster.sharedState(),
                 operations,
@@ -594,7 +533,7 @@ public final class Agent implements AutoCloseable {
                 services.lifecycle().starter(),
                 operations);
         return new AgentApi(
-                healthApi,
+                new HealthApi(reports, assessor, registry, services, time),
                 new OperationsApi(operations, selfRestart::checkBefore),
                 new RolloutsApi(rollouts, counters::recordRefusals),
                 new LockApi(
@@ -618,45 +557,41 @@ public final class Agent implements AutoCloseable {
                 metrics::render);
     }
 
-    private HealthApi newHealthApi() {
+    private HealthCheck newHealthCheck() {
+        return new HealthCheck(
+                cluster,
+                rollbacks,
+                otherClusters,
+                new ConnectionProbe(
+                        connections,
+                        host.tls(),
+                        new PeerDialer(this::settings, platform.network(), time),
+                        host.probeExecutor(),
+                        time),
+                new LinkProbe(platform.network().newHttpClient(host.tls(), time::nanos), host.probeExecutor(), time),
+                new RecentEvents(host.unit()),
+                nodeMonitor,
+                preflightMonitor,
+                diagnoses,
+                findings,
+                operations,
+                guard);
+    }
+
+    private HealthReports newHealthReports() {
         InvalidValueScanner invalidValues = new InvalidValueScanner(
                 cluster.coordinationClient(), cluster.sharedState(), keys, KeySpace.sections(keys, time), CALL_TIMEOUT);
         cluster.sharedState().addPollTask(invalidValues::checkChanges);
-        return new HealthApi(
-                cluster.health(),
-                nodeMonitor,
-                preflightMonitor,
-                cluster.sharedState(),
-                maxObservationAge().plus(CALL_TIMEOUT),
+        return new HealthReports(
+                cluster,
+                diagnoses,
+                new LocalChecks(nodeMonitor, preflightMonitor, backups, guard),
+                new AgentProblems(identity, host.tls(), host.listenerError(), invalidValues, rollbacks),
+                otherClusters,
                 operations,
                 rollouts,
-                registry,
-                backups,
-                otherClusters,
-                services.gates(),
-                guard,
-                identity::node,
-                () -> assessor.diagnose(operations.intent()),
-                (finding, view) ->
-                        FindingSteps.of(finding, view, host.identity().manualCommands(), settings()),
-                this::localProblems,
-                () -> invalidValues.describe(
-                        EtcdctlCommand.of(latestView(), config.member()),
-                        rollbacks.essentialKeys(
-                                latestView().members().map(MemberList::members).orElse(List.of()))),
-                time);
-    }
-
-    /** Returns the local problems that the member health checks do not detect. */
-    private List<Notice> localProblems() {
-        return Stream.of(
-                        latestView().localMember().flatMap(identity::describeMismatch),
-                        host.tls().flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
-                        host.listenerError().get(),
-                        identity.findOutdatedPeerUrl().map(PeerUrlChange::describe))
-                .flatMap(Optional::stream)
-                .map(Notice::of)
-                .toList();
+                host.identity().manualCommands(),
+                maxObservationAge().plus(CALL_TIMEOUT));
     }
 
     // ---- etcd's settings, which can change while the agent runs ----

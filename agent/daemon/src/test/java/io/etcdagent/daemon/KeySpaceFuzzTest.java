@@ -82,7 +82,9 @@ final class KeySpaceFuzzTest {
                 new PersistedState("c1", "a1", "i1", HIGH_MARK, HIGH_MARK, List.of(LOSS), LOSS, ACCEPTED)),
         ACCEPTANCE(KEYS.highWaterMarks() + "accepted", ACCEPTED),
         DISK_SPACE(KEYS.diskSpaceReports() + "a1", new Report(1)),
-        FINDING(KEYS.findings() + "a1", new FindingExchange.Published("down", List.of("b2"), 1, "wiped", "recover", 1)),
+        FINDING(
+                KEYS.findings() + "a1",
+                new FindingExchange.Published("down", List.of("b2"), 1, "wiped", "recover", 1, "host1")),
         LATEST_BACKUP(KEYS.latestBackup(), new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
         BACKUP_CLAIM(KEYS.backupClaim(), new BackupClaim("a1", NOW)),
         REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, "c0"));

@@ -90,7 +90,7 @@ final class RecoverMultipleFailuresIT {
                         failedAgent.client().diagnosis().findings().get(0).nextSteps();
                 String step = plan.stream()
                         .map(NextStep::text)
-                        .filter(text -> !text.endsWith("diagnose"))
+                        .filter(text -> !text.endsWith("health"))
                         .findFirst()
                         .orElseThrow();
                 if (step.contains("ETCDCTL_")) {

@@ -76,7 +76,9 @@ public final class AgentClient {
 
     /** Runs a new health check. Returns the latest report instead if the check takes more than a few seconds. */
     public HealthReport freshHealth() throws AgentException {
-        return get(Routes.HEALTH + "?fresh=true", HealthReport.class);
+        // The agent may check the members first, and then diagnose its own.
+        return new AgentClient(transport, timeout.multipliedBy(2))
+                .get(Routes.HEALTH + "?fresh=true", HealthReport.class);
     }
 
     public MembersView members() throws AgentException {

@@ -184,7 +184,7 @@ public final class AgentRoutes {
         HealthReport report = request.booleanParameter("fresh")
                 ? agent.health().freshHealth()
                 : agent.health().health();
-        return document(report.verdict().isWorking() ? 200 : 503, report);
+        return document(report.verdict().isWorking() ? 200 : 503, LogAccess.filter(report, request.caller()));
     }
 
     /** Fails unless this node is ready. A stale report is treated as not ready, regardless of its verdict. */

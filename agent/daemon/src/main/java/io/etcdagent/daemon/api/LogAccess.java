@@ -5,12 +5,13 @@ import io.etcdagent.daemon.api.http.Response.Subscriber;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationEvent;
 import java.util.List;
 
 /**
  * Withholds etcd's log and the output of hooks from callers without the {@code inspect} role. Both can contain keys and
- * secrets. They appear only in diagnoses and operation events, in the fields that this class redacts.
+ * secrets. They appear only in diagnoses, health reports and operation events, in the fields that this class redacts.
  */
 final class LogAccess {
 
@@ -24,6 +25,15 @@ final class LogAccess {
         }
         return report.withLogLines(
                 report.findings().stream().map(LogAccess::withhold).toList(), List.of(WITHHELD));
+    }
+
+    static HealthReport filter(HealthReport report, Caller caller) {
+        if (caller.role().includes(Role.INSPECT)) {
+            return report;
+        }
+        return report.withReasons(report.reasons().stream()
+                .map(reason -> reason.withLogLine(reason.logLine() == null ? null : WITHHELD))
+                .toList());
     }
 
     static Subscriber<? super OperationEvent> filter(Subscriber<? super OperationEvent> subscriber, Caller caller) {

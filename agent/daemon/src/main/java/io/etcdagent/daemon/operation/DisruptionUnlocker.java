@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
@@ -148,7 +148,7 @@ public final class DisruptionUnlocker {
             throw refusal(
                     disruption.isDefragmentation()
                             ? notice.withDetail("The member does not respond until its defragmentation has finished.")
-                                    .withNext(NextStep.diagnose())
+                                    .withNext(NextStep.findCause())
                             : notice.withNext(Steps.START));
         }
     }

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
@@ -13,9 +11,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
-import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -25,18 +21,6 @@ import java.util.function.Supplier;
 /** The etcd member on this host: its unit, client endpoint, configuration and identity. */
 public final class LocalEtcd {
 
-    /** Returns the steps of the plan for the last health check, without blocking. */
-    @FunctionalInterface
-    public interface Planner {
-
-        /**
-         * Plans with the cached disruption record.
-         *
-         * @param endedOperation an operation that has just removed its record, which the cache may still show
-         */
-        List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation);
-    }
-
     private final EtcdUnit unit;
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
@@ -44,8 +28,6 @@ public final class LocalEtcd {
     private final Function<Optional<URI>, String> etcdctl;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
-    private final Function<HealthObservation, Assessment> assessor;
-    private final Planner planner;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<ClusterView> latestView;
@@ -59,8 +41,6 @@ public final class LocalEtcd {
             Function<Optional<URI>, String> etcdctl,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
-            Function<HealthObservation, Assessment> assessor,
-            Planner planner,
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node,
             Supplier<ClusterView> latestView,
@@ -72,8 +52,6 @@ public final class LocalEtcd {
         this.etcdctl = etcdctl;
         this.preflight = preflight;
         this.pendingRestart = pendingRestart;
-        this.assessor = assessor;
-        this.planner = planner;
         this.configuredMember = configuredMember;
         this.node = node;
         this.latestView = latestView;
@@ -111,15 +89,6 @@ public final class LocalEtcd {
     /** Checks whether etcd has to restart to pick up a change. Calls systemd and reads etcd's settings. */
     PendingRestart checkPendingRestart() {
         return pendingRestart.get();
-    }
-
-    /** Assesses this host for the running operation. Reads etcd's log, and may read the whole WAL. */
-    public Assessment assess(HealthObservation observation) {
-        return assessor.apply(observation);
-    }
-
-    List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation) {
-        return planner.nextSteps(intent, endedOperation);
     }
 
     /** Returns the member as described by etcd's configuration, or empty if the configuration is unavailable. */

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PeerConnectivityGate;
 import io.etcdagent.daemon.decision.gates.StartGates;
@@ -40,6 +41,7 @@ public final class MemberLifecycle {
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
+    private final Advisor advisor;
     private final EtcdConnections connections;
     private final EtcdStarter starter;
     private final Duration verifyTimeout;
@@ -48,12 +50,14 @@ public final class MemberLifecycle {
     public MemberLifecycle(
             LocalEtcd localEtcd,
             ClusterObserver observer,
+            Advisor advisor,
             EtcdConnections connections,
             Coordination coordination,
             Duration verifyTimeout,
             Time time) {
         this.localEtcd = localEtcd;
         this.observer = observer;
+        this.advisor = advisor;
         this.connections = connections;
 
         this.starter = new EtcdStarter(localEtcd, coordination.store());
@@ -214,7 +218,7 @@ public final class MemberLifecycle {
                     .withDetail(diagnose(run))
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
-                    .withNext(NextStep.diagnose())
+                    .withNext(NextStep.findCause())
                     .withNext(new NextStep("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer")
                             .optional());
             return OperationResult.unfinished(notice).withGates(failedGates);
@@ -259,7 +263,7 @@ public final class MemberLifecycle {
 
     /** Returns the cause of the member's failure, and publishes its log line. */
     private String diagnose(OperationRun run) {
-        Assessment assessment = localEtcd.assess(observer.observe());
+        Assessment assessment = advisor.assess(observer.observe());
         assessment.logLine().ifPresent(line -> run.reportOutput("etcd", line));
         return assessment.cause();
     }

@@ -222,7 +222,7 @@ public final class OperationHistory implements AutoCloseable {
                                 ? "The host was rebooted, and " + label + " is healthy again."
                                 : name + " succeeded before the agent was restarted.");
             case FAILED_VERIFICATION ->
-                Notice.of(label + " is running but failed its verification.").withNext(NextStep.diagnose());
+                Notice.of(label + " is running but failed its verification.").withNext(NextStep.findCause());
             case UNKNOWN ->
                 Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.");
         };

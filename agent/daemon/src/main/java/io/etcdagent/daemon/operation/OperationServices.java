@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.Keys;
@@ -12,6 +13,7 @@ import io.etcdagent.daemon.etcd.coordination.Keys;
 public record OperationServices(
         LocalEtcd localEtcd,
         ClusterObserver observer,
+        Advisor advisor,
         EtcdConnections connections,
         EtcdFailover etcd,
         Keys keys,

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
@@ -87,6 +88,7 @@ public final class Operations implements AutoCloseable {
     }
 
     private final LocalEtcd localEtcd;
+    private final Advisor advisor;
     private final Coordination coordination;
     private final EtcdStarter starter;
     private final GateCheck gateCheck;
@@ -129,6 +131,7 @@ public final class Operations implements AutoCloseable {
             Function<OperationKind, Consumer<OperationEvent>> listenerFactory,
             Time time) {
         this.localEtcd = services.localEtcd();
+        this.advisor = services.advisor();
         this.coordination = services.coordination();
         this.starter = services.lifecycle().starter();
         this.gateCheck = services.gates();
@@ -214,17 +217,16 @@ public final class Operations implements AutoCloseable {
         if (copy != null && kind != OperationKind.JOIN && kind != OperationKind.REBUILD) {
             throw new RequestRefusedException(
                     kind.displayName() + " refused.",
-                    List.of(GateView.fail(GateId.SAME_MEMBER, copy, NextStep.diagnose())));
+                    List.of(GateView.fail(GateId.SAME_MEMBER, copy, NextStep.findCause())));
         }
         refuseIfBusy(kind);
         LocalNode node = specs.apply(kind).node().get().orElse(null);
         if (node == null) {
             throw new RequestRefusedException(
-                    Reason.NOT_READY, memberUnknown().notice().withNext(NextStep.diagnose()));
+                    Reason.NOT_READY, memberUnknown().notice().withNext(NextStep.findCause()));
         }
-        boolean memberUnavailable =
-                pendingWork instanceof PendingWork.MemberUnhealthy || pendingWork instanceof PendingWork.MemberUnknown;
-        if (memberUnavailable && !kind.changesLocalMember()) {
+        if (!pendingWork.intent().admits(kind)
+                || (pendingWork instanceof PendingWork.MemberUnknown && !kind.changesLocalMember())) {
             throw pendingWorkRefusal(kind);
         }
         OperationCheckpoint checkpoint = OperationCheckpoint.of(
@@ -377,10 +379,9 @@ public final class Operations implements AutoCloseable {
                     .withNext(NextCommands.LIST_OPERATIONS);
             throw new RequestRefusedException(Reason.CONFLICT, notice, ConflictView.of(running));
         }
-        boolean allowedInMaintenance =
-                kind == OperationKind.START || kind == OperationKind.GUARD || kind.changesLocalMember();
-        if (pendingWork instanceof PendingWork.Cleanup
-                || (pendingWork instanceof PendingWork.Maintenance && !allowedInMaintenance)) {
+        // A host whose member is unhealthy may not be a member at all, which is the better reason for a refusal.
+        if (!(pendingWork instanceof PendingWork.MemberUnhealthy)
+                && !pendingWork.intent().admits(kind)) {
             throw pendingWorkRefusal(kind);
         }
     }
@@ -388,11 +389,6 @@ public final class Operations implements AutoCloseable {
     /** Returns what the agent is doing with the unit. */
     public Intent intent() {
         return current().isPresent() ? Intent.OPERATING : pendingWork().intent();
-    }
-
-    /** Returns the steps of the plan for the last health check. Does not block. */
-    public List<NextStep> nextSteps() {
-        return localEtcd.nextSteps(intent(), Optional.empty());
     }
 
     /** Gives the plan to each failed gate that has no step of its own, so that a refusal agrees with the health report. */
@@ -403,7 +399,7 @@ public final class Operations implements AutoCloseable {
     private List<GateView> withPlan(List<GateView> gates, Optional<String> endedOperation) {
         List<NextStep> steps = Gate.failed(gates).isEmpty()
                 ? List.of()
-                : localEtcd.nextSteps(pendingWork().intent(), endedOperation);
+                : advisor.nextSteps(pendingWork().intent(), endedOperation);
         return gates.stream()
                 .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null
                         ? gate
@@ -421,8 +417,8 @@ public final class Operations implements AutoCloseable {
         }
         boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
         return failed && result.notice().next().isEmpty()
-                ? result.withNotice(result.notice()
-                        .withNext(localEtcd.nextSteps(pendingWork().intent(), endedOperation)))
+                ? result.withNotice(
+                        result.notice().withNext(advisor.nextSteps(pendingWork().intent(), endedOperation)))
                 : result;
     }
 

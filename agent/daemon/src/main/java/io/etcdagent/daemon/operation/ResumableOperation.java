@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -53,6 +53,9 @@ public abstract class ResumableOperation extends Operation {
         if (run.checkpoint().mayHaveStoppedEtcd() && !run.mustStayStopped()) {
             try {
                 lifecycle.starter().start();
+                OperationResult result = run.undo(reason);
+                return result.withNotice(
+                        result.notice().withDetail("etcd was stopped for the last check, and has been started again."));
             } catch (UnsafeStartException e) {
                 OperationResult result = run.undo(reason)
                         .withEtcdDown(run.request().kind(), "etcd was stopped and has not been restarted.");

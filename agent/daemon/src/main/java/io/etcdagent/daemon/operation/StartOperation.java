@@ -52,7 +52,7 @@ public final class StartOperation extends Operation {
 
     private GateView checkPreflight(HealthObservation observation) {
         // The data may have been exchanged while etcd was down, and only its whole log shows how it differs.
-        Examination examination = Examination.of(localEtcd.assess(observation));
+        Examination examination = Examination.of(services.advisor().assess(observation));
         GateView gate = PreflightGate.checkStart(lifecycle.starter().judge(Optional.of(examination)));
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;

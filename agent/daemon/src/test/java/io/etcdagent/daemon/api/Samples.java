@@ -83,7 +83,7 @@ public final class Samples {
             List.of(),
             TIME,
             RepairAction.RECOVER,
-            List.of(NextStep.diagnose()));
+            List.of(NextStep.findCause()));
     public static final String METRICS = "# HELP up Test metric.\n# TYPE up gauge\nup 1\n";
     static final MembersView MEMBERS = new MembersView("cdf818194e3a8c32", List.of(), false, 7, AGENTS);
 

@@ -1,7 +1,9 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
@@ -18,6 +20,7 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
@@ -29,6 +32,7 @@ import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.protocol.NextStep;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -40,6 +44,18 @@ import org.jspecify.annotations.Nullable;
 public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private static final Advisor ADVISOR = new Advisor() {
+        @Override
+        public Assessment assess(HealthObservation observation) {
+            return EvidenceFixture.of(3).assess();
+        }
+
+        @Override
+        public List<NextStep> nextSteps(Assessment.Intent intent, Optional<String> endedOperation) {
+            return List.of();
+        }
+    };
 
     private final EtcdFailover etcd;
     private final EtcdConnections connections;
@@ -65,8 +81,6 @@ public final class TestEngine {
                 endpoint -> "etcdctl",
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
-                observation -> EvidenceFixture.of(3).assess(),
-                (intent, endedOperation) -> List.of(),
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE),
                 () -> ClusterFixture.of(3).cluster(),
@@ -75,7 +89,7 @@ public final class TestEngine {
                 new RestartLock(etcd, EngineFixture.KEYS, time, Duration.ofSeconds(30), fixture.callTimeout()),
                 new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
                 store);
-        this.lifecycle = new MemberLifecycle(localEtcd, observer, connections, coordination, TIMEOUT, time);
+        this.lifecycle = new MemberLifecycle(localEtcd, observer, ADVISOR, connections, coordination, TIMEOUT, time);
     }
 
     TestEngine withHooks(Hooks hooks) {
@@ -123,6 +137,7 @@ public final class TestEngine {
         return new OperationServices(
                 localEtcd,
                 observer,
+                ADVISOR,
                 connections,
                 client,
                 EngineFixture.KEYS,

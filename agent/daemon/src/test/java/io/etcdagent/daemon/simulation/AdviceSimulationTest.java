@@ -96,6 +96,11 @@ class AdviceSimulationTest {
             return commandsOf(run(host, "diagnose", Outcome.SUCCEEDED));
         }
 
+        private boolean advisesOnlyWaiting(SimulatedHost host) {
+            List<NextStep> steps = run(host, "diagnose", Outcome.SUCCEEDED);
+            return steps.size() == 1 && steps.get(0).purpose().startsWith("Wait for the agent");
+        }
+
         /** Runs the first command that diagnose suggests, and returns it without etcdctl's environment. */
         private String followAdvice(SimulatedHost host) {
             String line = advice(host).get(0);
@@ -346,7 +351,7 @@ class AdviceSimulationTest {
             SimulatedHost host = cluster.host1;
             cluster.changePeerUrl(host);
             assertEquals(
-                    List.of("etcd-agentctl diagnose"),
+                    List.of("etcd-agentctl health"),
                     commandsOf(cluster.run(host, "restart --allow-outage", Outcome.REFUSED)));
 
             assertEquals(
@@ -461,9 +466,8 @@ class AdviceSimulationTest {
 
             HealthReport report = cluster.shell.health(host).orElseThrow();
 
-            assertEquals(List.of(NextStep.diagnose().command()), commandsOf(report.next()), report::toString);
-            assertEquals(
-                    List.of("etcd-agentctl recover"), commandsOf(cluster.run(host, "diagnose", Outcome.SUCCEEDED)));
+            assertEquals(List.of("etcd-agentctl recover"), commandsOf(report.next()), report::toString);
+            assertEquals(List.of("etcd-agentctl recover"), cluster.advice(host));
         });
     }
 
@@ -534,7 +538,10 @@ class AdviceSimulationTest {
             cluster.write(cluster.host1, 2 * LOST_WRITES);
 
             assertEquals(
-                    List.of("systemctl stop etcd.service", "etcd-agentctl rebuild", "etcd-agentctl accept-rollback"),
+                    List.of(
+                            "systemctl stop etcd.service",
+                            "etcd-agentctl rebuild --dry-run",
+                            "etcd-agentctl accept-rollback"),
                     cluster.advice(cluster.host3));
             cluster.run(cluster.host3, "start", Outcome.REFUSED);
         });
@@ -705,7 +712,7 @@ class AdviceSimulationTest {
 
             Shell.Output output = cluster.shell.run(spare, "etcd-agentctl rebuild --accept-loss " + spare.name());
             assertEquals(Outcome.REFUSED, output.outcome(), output.summary());
-            assertTrue(output.summary().contains("3 voters are running"), output.summary());
+            assertTrue(output.summary().contains("[no-quorum: The cluster has a quorum"), output.summary());
         });
     }
 
@@ -1070,15 +1077,15 @@ class AdviceSimulationTest {
             cluster.host1.restoreDiskImage(image);
             cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
             cluster.fixture.settle();
-            assertNotEquals(List.of("etcd-agentctl health"), cluster.advice(cluster.host1));
+            assertFalse(cluster.advisesOnlyWaiting(cluster.host1));
 
             cluster.run(cluster.host1, "start", Outcome.UNKNOWN);
 
-            assertEquals(List.of("etcd-agentctl health"), cluster.advice(cluster.host1));
+            assertTrue(cluster.advisesOnlyWaiting(cluster.host1));
 
             cluster.awaitCrashRecovery(cluster.host1);
 
-            assertNotEquals(List.of("etcd-agentctl health"), cluster.advice(cluster.host1));
+            assertFalse(cluster.advisesOnlyWaiting(cluster.host1));
         });
     }
 
@@ -1288,7 +1295,7 @@ class AdviceSimulationTest {
 
             List<NextStep> steps = cluster.run(host, "unlock " + id + " --reason test", Outcome.REFUSED);
 
-            assertEquals(List.of(NextStep.diagnose()), steps);
+            assertEquals(List.of(NextStep.findCause()), steps);
         });
     }
 
@@ -1526,7 +1533,7 @@ class AdviceSimulationTest {
             cluster.fixture.settle();
             assertTrue(host.data().isPresent());
 
-            assertEquals(List.of("etcd-agentctl diagnose"), commandsOf(cluster.run(host, "start", Outcome.REFUSED)));
+            assertEquals(List.of("etcd-agentctl health"), commandsOf(cluster.run(host, "start", Outcome.REFUSED)));
         });
     }
 

@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -104,7 +103,7 @@ class CloneSimulationTest {
             assertOriginalListed();
             Assessment assessment = clone.assess().orElseThrow();
             assertEquals(Optional.of(DiagnosisId.CLONED_HOST), assessment.failure(), assessment::cause);
-            assertEquals(advice, RepairPlanner.plan(assessment).action());
+            assertEquals(advice, clone.diagnosis().action());
         }
 
         private void assertOriginalListed() {
@@ -192,8 +191,7 @@ class CloneSimulationTest {
             cluster.fixture.submit(clone, LEAVE);
             cluster.fixture.awaitIdle(clone);
             cluster.assertOriginalListed();
-            List<NextStep> steps =
-                    RepairPlanner.plan(clone.assess().orElseThrow()).steps();
+            List<NextStep> steps = clone.diagnosis().next();
             assertFalse(String.valueOf(steps.get(0).command()).contains("member update"), steps::toString);
 
             clone.unit().stopManually();

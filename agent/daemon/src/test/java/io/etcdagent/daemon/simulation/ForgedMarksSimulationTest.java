@@ -121,7 +121,7 @@ class ForgedMarksSimulationTest {
         return steps.stream()
                 .map(NextStep::command)
                 .filter(Objects::nonNull)
-                .filter(command -> !command.equals(NextStep.diagnose().command()))
+                .filter(command -> !command.equals(NextStep.findCause().command()))
                 .toList();
     }
 

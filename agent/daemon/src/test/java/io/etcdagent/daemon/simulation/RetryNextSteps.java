@@ -19,7 +19,7 @@ public final class RetryNextSteps {
 
     /** Returns the retry, or empty if a failed gate offers no option. */
     public static Optional<NextStep> find(String line, List<GateView> gates) {
-        StringBuilder command = new StringBuilder(line);
+        StringBuilder command = new StringBuilder(line.replace(" --dry-run", ""));
         Optional<Condition> condition = Optional.empty();
         for (GateView gate : gates) {
             List<String> loss = gate.loss();

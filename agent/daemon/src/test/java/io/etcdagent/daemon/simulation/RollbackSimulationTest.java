@@ -3,7 +3,7 @@ package io.etcdagent.daemon.simulation;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
@@ -282,7 +282,10 @@ class RollbackSimulationTest {
             List<NextStep> steps = cluster.advice(cluster.host2);
 
             assertEquals(
-                    List.of("systemctl stop etcd.service", "etcd-agentctl rebuild", "etcd-agentctl accept-rollback"),
+                    List.of(
+                            "systemctl stop etcd.service",
+                            "etcd-agentctl rebuild --dry-run",
+                            "etcd-agentctl accept-rollback"),
                     steps.stream().map(NextStep::command).toList());
             cluster.runOnTargets(steps.get(0));
             cluster.run(cluster.host2, "rebuild --accept-loss host1,host2,host3", Outcome.SUCCEEDED);

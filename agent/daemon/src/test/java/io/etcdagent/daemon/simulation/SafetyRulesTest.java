@@ -247,7 +247,7 @@ class SafetyRulesTest {
             new Rule(
                     "a NOSPACE alarm does not fail the start gates",
                     Simulation.RARE_FAULTS,
-                    new Mutation("decision/gates/StartGates", "Set.of(\"NOSPACE\")", "Set.of()")),
+                    new Mutation("decision/gates/StartGates", "Set.of(Alarm.Type.NOSPACE)", "Set.of()")),
 
             // The preflight.
             new Rule(
@@ -330,8 +330,8 @@ class SafetyRulesTest {
                     Simulation.LOST_QUORUM,
                     new Mutation(
                             "decision/advice/RepairPlanner",
-                            ".or(rebuild(\"Only if a majority of the members is permanently lost\"))",
-                            "")),
+                            "rebuild(\"Only if a majority of the members is permanently lost\")",
+                            "List.<NextStep>of()")),
 
             // The restart lock.
             new Rule(
@@ -504,7 +504,7 @@ class SafetyRulesTest {
             new Rule(
                     "running voters prevent a rebuild even if they reject the agent",
                     Simulation.REJECTED_AGENT,
-                    new Mutation("decision/gates/RebuildGates", "runningVoters >= context.quorum()", "false")),
+                    new Mutation("decision/gates/RebuildGates", "runningVoters >= quorum", "false")),
             new Rule(
                     "a rebuild from data behind the high-water mark reports the loss",
                     Simulation.LAGGING_MEMBER,

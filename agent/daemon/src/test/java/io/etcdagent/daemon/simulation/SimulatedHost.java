@@ -18,6 +18,7 @@ import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import io.etcdagent.daemon.simulation.EtcdFiles.EtcdFile;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.filesystem.Volume;
+import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
@@ -581,6 +582,14 @@ final class SimulatedHost {
             return call(api -> agent.orElseThrow().assess());
         } catch (ApiException | RequestRefusedException e) {
             throw new IllegalStateException("an assessment must not fail", e);
+        }
+    }
+
+    DiagnosisReport diagnosis() {
+        try {
+            return call(api -> api.health().diagnosis()).orElseThrow();
+        } catch (ApiException | RequestRefusedException e) {
+            throw new IllegalStateException("a diagnosis must not fail", e);
         }
     }
 

@@ -253,7 +253,7 @@ final class SimulatedOperator {
             Output output = run(host, task);
             boolean mutating = commands(task).stream().anyMatch(Command::isMutating);
             boolean accepted = output.outcome() != Outcome.REFUSED || output.asksForConsent();
-            if (mutating
+            if (commands(task).stream().anyMatch(command -> !(command instanceof Command.Report))
                     && task.first()
                     && !observer.onFirstStep(task.key() + ": " + output.summary(), accepted)
                     && pauses < PAUSES_WITHOUT_LOST_HOST) {

@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.protocol.GuardRequest;
@@ -144,9 +143,7 @@ class UnusualMemberSimulationTest {
             voter.unit().stopManually();
             voter.wipeData();
             fixture.settle();
-            assertEquals(
-                    RepairAction.RECOVER,
-                    RepairPlanner.plan(voter.assess().orElseThrow()).action());
+            assertEquals(RepairAction.RECOVER, voter.diagnosis().action());
             assertEquals(OperationState.SUCCEEDED, run(fixture, voter, OperationRequest.of(OperationKind.RECOVER)));
             EtcdData data = voter.data().orElseThrow();
             assertTrue(data.membership().isVoter(data.memberId()));

@@ -68,6 +68,7 @@ public final class ClusterFixture {
         private boolean unreachable;
         private Liveness liveness = Liveness.DEAD;
         private Optional<TlsFailure> tlsFailure = Optional.empty();
+        private boolean deniesAccess;
         private boolean readFails;
         private boolean probed = true;
 
@@ -104,7 +105,7 @@ public final class ClusterFixture {
                     Optional.of("refused").filter(ignored -> unreachable),
                     unreachable ? liveness : Liveness.ALIVE,
                     tlsFailure.filter(ignored -> unreachable),
-                    unreachable && tlsFailure.isPresent());
+                    unreachable && (tlsFailure.isPresent() || deniesAccess));
         }
     }
 
@@ -208,6 +209,11 @@ public final class ClusterFixture {
     public ClusterFixture tlsFails(int number, TlsFailure reason) {
         return unreachable(number, Liveness.ALIVE)
                 .updateMember(number, member -> member.tlsFailure = Optional.of(reason));
+    }
+
+    /** Makes the member reject the agent's credentials, which proves that it is alive. */
+    public ClusterFixture deniesAccess(int number) {
+        return unreachable(number, Liveness.ALIVE).updateMember(number, member -> member.deniesAccess = true);
     }
 
     public ClusterFixture reachable(int number) {

@@ -38,7 +38,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.function.Supplier;
+import java.util.function.Function;
 
 /**
  * Renders the metrics page from the components' cached state. A scrape takes about a millisecond and makes no call to
@@ -51,7 +51,7 @@ public final class AgentMetrics {
     private final String version;
     private final EventCounters counters;
     private final HealthMonitor health;
-    private final Supplier<HealthReport> report;
+    private final Function<HealthObservation, HealthReport> report;
     private final NodeMonitor node;
     private final SharedState sharedState;
     private final Operations operations;
@@ -61,13 +61,13 @@ public final class AgentMetrics {
     /**
      * Creates the renderer.
      *
-     * @param report supplies the same health report as the API, and must not block
+     * @param report builds the same health report as the API, and must not block
      */
     public AgentMetrics(
             String version,
             EventCounters counters,
             HealthMonitor health,
-            Supplier<HealthReport> report,
+            Function<HealthObservation, HealthReport> report,
             NodeMonitor node,
             SharedState sharedState,
             Operations operations,
@@ -91,7 +91,7 @@ public final class AgentMetrics {
         HealthObservation observation = health.latest();
         page.put("etcd_agent_health_age_seconds", health.age(observation));
         if (health.hasChecked()) {
-            writeHealth(page, observation, report.get());
+            writeHealth(page, observation, report.apply(observation));
         } else {
             page.put("etcd_agent_health_stale", true);
         }

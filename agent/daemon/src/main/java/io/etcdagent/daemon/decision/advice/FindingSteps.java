@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.UrlHost;
@@ -59,7 +60,12 @@ public final class FindingSteps {
         String unit = ShellWords.quote(commands.unit());
         return switch (finding.symptom()) {
             case DOWN ->
-                List.of(there(of(finding.action()).orElse(NextStep.diagnose().withPurpose("To see the fix"))));
+                List.of(there(of(finding.action()).orElse(NextStep.findCause().withPurpose("To see the fix"))));
+            case UNLISTED ->
+                List.of(NextStep.findCause()
+                        .withPurpose("To add it again, or to retire it")
+                        .on(finding.source().host().stream().toList())
+                        .optional());
             case FROZEN -> List.of(there("To resume it", "systemctl kill -s CONT " + unit));
             case DISK_HUNG ->
                 List.of(there("etcd resumes when its disk does. To see the kernel's errors", "dmesg -T | tail -50"));
@@ -73,13 +79,8 @@ public final class FindingSteps {
                         fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
                         NextStep.manual(HealthChecks.CA_ROTATION_GUIDE).optional());
             case CA_NOT_RELOADED ->
-                List.of(
-                        NextStep.manual(
-                                "Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE),
-                        new NextStep(
-                                        "If a short outage is acceptable, run on all hosts at once",
-                                        "systemctl restart " + unit)
-                                .optional());
+                List.of(NextStep.manual(
+                        "Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE));
             case NOT_TLS -> List.of(there("To compare the listen and advertise URLs", "etcd-agent --check-config"));
             case HOST_NOT_FOUND ->
                 List.of(at(
@@ -87,10 +88,7 @@ public final class FindingSteps {
                         new NextStep("Correct DNS or /etc/hosts. To test the result", "getent hosts " + peerHosts())));
             case UNREACHABLE, REFUSED, NO_RESPONSE -> openPort();
             case ETCD_CANNOT_CONNECT ->
-                List.of(
-                        there("To look for HTTPS_PROXY, HTTP_PROXY and IPAddressDeny=", commands.settings()),
-                        there("Once they are corrected", "etcd-agentctl restart")
-                                .optional());
+                restartIfCutOff(there("To look for HTTPS_PROXY, HTTP_PROXY and IPAddressDeny=", commands.settings()));
             case DISCONNECTED ->
                 List.of(
                         NextStep.manual(
@@ -126,6 +124,16 @@ public final class FindingSteps {
             case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
                 finding.isReported() ? List.of(there("To see the fix", "etcd-agentctl health")) : List.of();
         };
+    }
+
+    /** The cause is only suspected, so a member that serves is left alone until its settings have really changed. */
+    private List<NextStep> restartIfCutOff(NextStep check) {
+        return cluster.find(finding.member()).filter(cluster::isServing).isPresent()
+                ? List.of(check)
+                : List.of(
+                        check,
+                        there("Once they are corrected", "etcd-agentctl restart")
+                                .optional());
     }
 
     private NextStep fixFiles(String fix) {
@@ -174,7 +182,7 @@ public final class FindingSteps {
                                 "To speed up writes, make " + names(List.of(voter.id())) + " the leader",
                                 EtcdctlCommand.of(endpoints, config) + " --command-timeout=30s move-leader "
                                         + voter.id().hex()),
-                        step))
+                        step.optional()))
                 .orElse(List.of(step));
     }
 
@@ -194,9 +202,17 @@ public final class FindingSteps {
     private List<String> hosts(List<MemberId> ids) {
         return ids.stream()
                 .flatMap(id -> cluster.find(id).stream())
-                .map(Member::hostName)
+                .map(this::hostOf)
                 .sorted()
                 .toList();
+    }
+
+    /** The entry of a member that has not started has only an address, but its agent has published a name. */
+    private String hostOf(Member member) {
+        return finding.source()
+                .host()
+                .filter(host -> !member.isStarted() && member.id().equals(finding.member()))
+                .orElse(member.hostName());
     }
 
     private String names(List<MemberId> ids) {

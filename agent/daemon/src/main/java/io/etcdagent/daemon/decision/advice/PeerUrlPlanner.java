@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.decision.advice;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
-import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.NextStep;
@@ -29,20 +29,22 @@ import java.util.Optional;
 final class PeerUrlPlanner {
 
     private final Assessment state;
+    private final GatePreview gates;
     private final ClusterView target;
     private final Member member;
     private final Optional<PeerSettings> settings;
 
-    private PeerUrlPlanner(Assessment state, Member member) {
+    private PeerUrlPlanner(Assessment state, GatePreview gates, Member member) {
         this.state = state;
+        this.gates = gates;
         this.target = state.target();
         this.member = member;
         this.settings = state.host().peerSettings();
     }
 
     /** Returns the plan, or empty if the peer URL is unchanged or something else has to be repaired first. */
-    static Optional<Plan> plan(Assessment state) {
-        return state.member().flatMap(member -> new PeerUrlPlanner(state, member).plan());
+    static Optional<Plan> plan(Assessment state, GatePreview gates) {
+        return state.member().flatMap(member -> new PeerUrlPlanner(state, gates, member).plan());
     }
 
     /** The update would cut off the original of a clone, so that has to be ruled out first. */
@@ -89,10 +91,6 @@ final class PeerUrlPlanner {
         NextStep update = updateMemberList(state, change);
         if (!needsRestart()) {
             return Optional.of(ifListening(update));
-        }
-        // Two members that have been updated but not restarted would block each other's restart.
-        if (isServing() && target.findings().stream().anyMatch(Finding::isOutboundFailure)) {
-            return Optional.empty();
         }
         return restartCommand()
                 .map(restart -> new NextStep(update.purpose() + " and restart etcd", combine(change, restart)))
@@ -153,7 +151,7 @@ final class PeerUrlPlanner {
 
     /** Returns the command that restarts etcd, or empty if that has to wait. */
     private Optional<String> restartCommand() {
-        if (!state.host().restartable()) {
+        if (!gates.nextStartAfterUpdate().isEmpty()) {
             return Optional.empty();
         }
         ManualCommands commands = state.host().node().manualCommands();
@@ -162,12 +160,7 @@ final class PeerUrlPlanner {
             // The agent stops no member during a split, which ends only once the other hosts can join.
             return others.isEmpty() ? Optional.of(commands.restart()) : Optional.empty();
         }
-        boolean undisturbed = others.stream().allMatch(target::isHealthy)
-                && target.alarms().isEmpty()
-                && target.dataLoss().cluster().isEmpty()
-                && state.disruption().isEmpty()
-                && state.intent() == Intent.NONE;
-        if (undisturbed) {
+        if (gates.restartAfterUpdate(needsOutage()).isEmpty()) {
             return Optional.of("etcd-agentctl restart" + (needsOutage() ? " --allow-outage" : ""));
         }
         // The quorum does not depend on a member that is cut off. Several of them would wait for each other's gates.

@@ -7,10 +7,15 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
@@ -19,102 +24,142 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
-import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.UnlockRequest;
+import java.net.URI;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
  * Selects the next action for an assessment. It only advises, and performs no I/O.
  *
- * <p>The first row that applies wins. Whatever would make the gates refuse an action has an earlier row, so a
- * combination of faults is resolved one step at a time.
+ * <p>The first row that applies wins, unless the gates of its action would refuse it. A later row then attends to
+ * whatever they object to, so a combination of faults is resolved one step at a time.
  */
 public final class RepairPlanner {
 
-    private record Row(Predicate<RepairPlanner> condition, Function<RepairPlanner, Plan> plan) {}
+    /** How long the quorum must have been missing before a rebuild is mentioned. Most outages end by themselves. */
+    public static final Duration MIN_OUTAGE = Duration.ofMinutes(1);
 
-    private static final Plan AWAIT =
-            Plan.of(RepairAction.WAIT, new NextStep("Wait for the agent. To see its progress", "etcd-agentctl health"));
+    /** The situations, in the order in which they are attended to. */
+    enum Row {
+        OPERATION_RUNNING(RepairPlanner::isOperating, RepairPlanner::await),
+        NO_UNIT(RepairPlanner::needsUnit, RepairPlanner::repairWithoutAgent),
+        SPLIT(planner -> planner.state.cluster().isSplit(), RepairPlanner::chooseCluster),
+        RESTORED_CLUSTER(RepairPlanner::runsRestoredCluster, RepairPlanner::acceptRestore),
+        BLOCKING_REMEDY(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
+        LOCAL_FAULT(RepairPlanner::hasLocalFault, RepairPlanner::fixLocalFault),
+        SLOW_LEADER(RepairPlanner::hasSlowLeader, RepairPlanner::fixSlowLeader),
+        NOT_EXAMINED(RepairPlanner::needsExamination, RepairPlanner::examine),
+        UNKNOWN_UNIT_STATE(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
+        CHANGED_PEER_URL(planner -> planner.peerUrlPlan.isPresent(), planner -> planner.peerUrlPlan.orElseThrow()),
+        STOPPED(RepairPlanner::couldServe, RepairPlanner::start),
+        BOOTSTRAP_LOOP(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
+        NO_MEMBER_LIST(planner -> planner.target.members().isEmpty(), RepairPlanner::findCluster),
+        AGENT_REJECTED(RepairPlanner::hasRemedyForUnknownQuorum, RepairPlanner::fixHost),
+        NO_QUORUM(planner -> planner.target.quorum() != Quorum.SERVING, RepairPlanner::restoreQuorum),
+        // From here on, the target cluster has a quorum.
+        REFUSING_PEERS(RepairPlanner::hasPeersThatRefuseJoin, RepairPlanner::repairPeers),
+        CORRUPT(planner -> planner.hasAlarm(Alarm.Type.CORRUPT), RepairPlanner::resolveCorruption),
+        NOSPACE(planner -> planner.hasAlarm(Alarm.Type.NOSPACE), RepairPlanner::freeSpace),
+        LOST_WRITES(RepairPlanner::hasLostWrites, RepairPlanner::resolveLostWrites),
+        MAINTENANCE_ELSEWHERE(planner -> planner.otherRecord().isPresent(), RepairPlanner::awaitOtherHost),
+        JOINING_MEMBER(planner -> planner.joiningMember().isPresent(), RepairPlanner::resolveJoiningMember),
+        NEEDS_REPLACEMENT(RepairPlanner::needsReplacement, RepairPlanner::replace),
+        MAINTENANCE_HERE(RepairPlanner::isUnderMaintenance, RepairPlanner::endMaintenance),
+        UNHEALTHY_OTHERS(planner -> !planner.unhealthyOthers().isEmpty(), RepairPlanner::repairOthers),
+        REFUSED(planner -> !planner.refusals.isEmpty(), RepairPlanner::explainRefusal),
+        FINDING(planner -> planner.firstProblem().isPresent(), RepairPlanner::fixFirstProblem),
+        MINOR_REMEDY(planner -> planner.hasRemedy(Urgency.MINOR), RepairPlanner::fixHost),
+        UNKNOWN_CAUSE(planner -> !planner.isServing(), RepairPlanner::readLog),
+        NOTHING_TO_DO(planner -> true, planner -> Plan.of(RepairAction.NONE));
 
-    private static final List<Row> TABLE = List.of(
-            new Row(RepairPlanner::isOperating, planner -> AWAIT),
-            new Row(RepairPlanner::needsUnit, RepairPlanner::repairWithoutAgent),
-            new Row(planner -> planner.state.cluster().isSplit(), RepairPlanner::chooseCluster),
-            new Row(RepairPlanner::runsRestoredCluster, RepairPlanner::acceptRestore),
-            new Row(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
-            new Row(
-                    RepairPlanner::hasLocalFault,
-                    planner -> planner.fix(planner.state.cluster().localFault().orElseThrow())),
-            new Row(
-                    RepairPlanner::hasSlowLeader,
-                    planner -> planner.fix(planner.target.slowLeader().orElseThrow())),
-            new Row(RepairPlanner::needsExamination, RepairPlanner::examine),
-            new Row(planner -> planner.state.process() == ProcessState.UNKNOWN, RepairPlanner::checkUnit),
-            new Row(
-                    planner -> planner.applyPeerUrl().isPresent(),
-                    planner -> planner.applyPeerUrl().orElseThrow()),
-            new Row(RepairPlanner::canStart, RepairPlanner::start),
-            new Row(RepairPlanner::mayBootstrap, RepairPlanner::stopRestartLoop),
-            new Row(planner -> planner.target.members().isEmpty(), RepairPlanner::findCluster),
-            new Row(
-                    planner -> planner.target.quorum() == Quorum.UNKNOWN && planner.hasRemedy(Urgency.MINOR),
-                    RepairPlanner::fixHost),
-            new Row(planner -> planner.target.quorum() != Quorum.SERVING, RepairPlanner::restoreQuorum),
-            // From here on, the target cluster has a quorum.
-            new Row(
-                    planner -> planner.needsJoin()
-                            && !planner.state.refusingPeers().isEmpty(),
-                    RepairPlanner::repairPeers),
-            new Row(planner -> planner.hasAlarm("CORRUPT"), RepairPlanner::resolveCorruption),
-            new Row(planner -> planner.hasAlarm("NOSPACE"), RepairPlanner::freeSpace),
-            new Row(RepairPlanner::hasLostWrites, RepairPlanner::resolveLostWrites),
-            new Row(planner -> planner.otherRecord().isPresent(), RepairPlanner::awaitOtherHost),
-            new Row(planner -> planner.joiningMember().isPresent(), RepairPlanner::resolveJoiningMember),
-            new Row(RepairPlanner::canReplace, RepairPlanner::replace),
-            new Row(RepairPlanner::isUnderMaintenance, RepairPlanner::endMaintenance),
-            new Row(planner -> !planner.unhealthyOthers().isEmpty(), RepairPlanner::repairOthers),
-            new Row(
-                    planner -> planner.firstProblem().isPresent(),
-                    planner -> planner.fix(planner.firstProblem().orElseThrow())),
-            new Row(planner -> planner.hasRemedy(Urgency.MINOR), RepairPlanner::fixHost),
-            new Row(planner -> !planner.isServing(), RepairPlanner::readLog));
+        @SuppressWarnings("ImmutableEnumChecker")
+        private final Predicate<RepairPlanner> condition;
+
+        @SuppressWarnings("ImmutableEnumChecker")
+        private final Function<RepairPlanner, Plan> plan;
+
+        Row(Predicate<RepairPlanner> condition, Function<RepairPlanner, Plan> plan) {
+            this.condition = condition;
+            this.plan = plan;
+        }
+    }
+
+    record Selection(Row row, Plan plan) {}
 
     private final Assessment state;
+    private final GatePreview gates;
     private final ClusterView target;
     private final ManualCommands commands;
+    private final Optional<Plan> peerUrlPlan;
 
-    private RepairPlanner(Assessment state) {
+    /** What the gates have said to the last plan that was passed over. */
+    private List<GateView> refusals = List.of();
+
+    private RepairPlanner(Assessment state, GatePreview gates) {
         this.state = state;
+        this.gates = gates;
         this.target = state.target();
         this.commands = state.host().node().manualCommands();
+        this.peerUrlPlan = PeerUrlPlanner.plan(state, gates);
     }
 
     /** Returns the plan, which has no steps if there is nothing to do. */
-    public static Plan plan(Assessment state) {
-        RepairPlanner planner = new RepairPlanner(state);
-        Plan plan = TABLE.stream()
-                .filter(row -> row.condition().test(planner))
-                .findFirst()
-                .map(row -> row.plan().apply(planner))
-                .orElseGet(() -> Plan.of(RepairAction.NONE));
-        return state.examined() && planner.hasRemedy(Urgency.BEFORE_RETRY)
+    public static Plan plan(Assessment state, GatePreview gates) {
+        RepairPlanner planner = new RepairPlanner(state, gates);
+        Selection selection = planner.select();
+        Plan plan = selection.plan();
+        return state.examined() && planner.hasRemedy(Urgency.BEFORE_RETRY) && selection.row() != Row.AGENT_REJECTED
                 ? planner.fixHost().or(plan.steps())
                 : plan;
+    }
+
+    static Selection select(Assessment state, GatePreview gates) {
+        return new RepairPlanner(state, gates).select();
+    }
+
+    private Selection select() {
+        for (Row row : Row.values()) {
+            if (row.condition.test(this)) {
+                Plan plan = row.plan.apply(this);
+                if (plan.refusals().isEmpty()) {
+                    return new Selection(row, plan);
+                }
+                refusals = plan.refusals();
+            }
+        }
+        throw new IllegalStateException("The last row always applies");
+    }
+
+    /** Shows the evidence of the gate that stands in the way, and that gate's own remedy. */
+    private Plan explainRefusal() {
+        GateView gate = refusals.get(0);
+        String remedy = gate.remedy() == null ? "" : " " + gate.remedy();
+        return Plan.of(
+                        RepairAction.FIX_MANUALLY,
+                        NextStep.manual("No command can repair this yet. " + gate.evidence() + remedy))
+                .or(gate.next().stream()
+                        .filter(step -> !step.equals(NextStep.findCause()))
+                        .map(step -> step.condition() == null ? step.optional() : step)
+                        .toList());
     }
 
     // This host
@@ -126,7 +171,19 @@ public final class RepairPlanner {
     private boolean isOperating() {
         // A rebuilt cluster inherits that alarm, and its verification waits until the operator has disarmed it.
         return state.intent() == Intent.OPERATING
-                && !(isServing() && otherVoters().isEmpty() && hasAlarm("CORRUPT"));
+                && !(isServing() && otherVoters().isEmpty() && hasAlarm(Alarm.Type.CORRUPT));
+    }
+
+    /** An operation that adds a member waits for as long as another one is down. */
+    private Plan await() {
+        Plan wait = Plan.of(
+                RepairAction.WAIT, new NextStep("Wait for the agent. To see its progress", "etcd-agentctl health"));
+        List<Member> down = otherVoters().stream()
+                .filter(voter -> voter.isStarted() && !target.isServing(voter))
+                .toList();
+        return down.isEmpty() || target.quorum() != Quorum.SERVING
+                ? wait
+                : askHosts("The agent may be waiting for other members. To find the cause", down);
     }
 
     /** Returns whether the later rows would stop or start an etcd that has no unit. */
@@ -151,7 +208,7 @@ public final class RepairPlanner {
     }
 
     private Plan fixHost() {
-        return new Plan(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());
+        return Plan.of(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());
     }
 
     /** A new member would have the same host and the same network. A start, however, does no harm. */
@@ -166,6 +223,22 @@ public final class RepairPlanner {
                 && !target.observations().stream().allMatch(MemberObservation::isHealthy);
     }
 
+    private Plan fixLocalFault() {
+        return fix(state.cluster().localFault().orElseThrow());
+    }
+
+    private Plan fixSlowLeader() {
+        return fix(target.slowLeader().orElseThrow());
+    }
+
+    private Plan fixFirstProblem() {
+        return fix(firstProblem().orElseThrow());
+    }
+
+    private boolean hasRemedyForUnknownQuorum() {
+        return target.quorum() == Quorum.UNKNOWN && state.remedy().isPresent();
+    }
+
     private Optional<Finding> firstProblem() {
         return target.findings().stream()
                 .filter(finding -> finding.symptom() != Symptom.DOWN && !finding.is(Symptom.Category.WARNING))
@@ -173,9 +246,8 @@ public final class RepairPlanner {
     }
 
     private Plan fix(Finding finding) {
-        RepairAction action = FindingSteps.of(finding.action()).isPresent() ? finding.action() : RepairAction.DIAGNOSE;
-        return new Plan(
-                finding.symptom() == Symptom.DOWN ? action : RepairAction.FIX_MANUALLY,
+        return Plan.of(
+                finding.symptom() == Symptom.DOWN ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
                 FindingSteps.of(finding, state.cluster(), commands, state.host().config()));
     }
 
@@ -189,20 +261,23 @@ public final class RepairPlanner {
         return !state.examined() && !isServing();
     }
 
-    /** A safe start is not advised if the member could not serve with its data. */
-    private boolean canStart() {
+    /** Even a safe start is not advised if the member could not serve with its data. */
+    private boolean couldServe() {
         return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
-                && state.start().safe()
                 && !state.needsNewData()
                 && state.data() != Data.SUSPECT
-                && !hasAlarm("CORRUPT");
+                && !hasAlarm(Alarm.Type.CORRUPT);
     }
 
     private Plan start() {
+        return chooseStart().unlessRefusedBy(gates.start());
+    }
+
+    private Plan chooseStart() {
         if (state.intent() == Intent.KEEP_RUNNING) {
             // An interrupted membership change waits for a quorum, which may need this member.
             return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN
-                    ? AWAIT
+                    ? await()
                     : startUnlessRestored(startUnit("To start etcd"));
         }
         // The agent operates only on a member that it has seen.
@@ -246,12 +321,7 @@ public final class RepairPlanner {
     }
 
     private Plan examine() {
-        Optional<Finding> diagnosed =
-                state.member().flatMap(this::findCause).filter(finding -> finding.action() != RepairAction.NONE);
-        if (diagnosed.isPresent()) {
-            return fix(diagnosed.get());
-        }
-        NextStep step = NextStep.diagnose();
+        NextStep step = NextStep.findCause();
         return Plan.of(
                 RepairAction.DIAGNOSE,
                 state.intent() == Intent.KEEP_STOPPED
@@ -265,20 +335,17 @@ public final class RepairPlanner {
 
     private Plan readLog() {
         return Plan.of(
-                RepairAction.FIX_MANUALLY, new NextStep("etcd may still be starting. To read its log", commands.log()));
-    }
-
-    private Optional<Plan> applyPeerUrl() {
-        return PeerUrlPlanner.plan(state);
+                RepairAction.FIX_MANUALLY,
+                new NextStep("The cause was not found. etcd may still be starting. To read its log", commands.log()));
     }
 
     // Other clusters
 
     private Plan chooseCluster() {
         List<Member> serving = target.servingVoters();
-        if (isServing() && state.peerUrlChange().isPresent() && applyPeerUrl().isPresent()) {
+        if (isServing() && state.peerUrlChange().isPresent() && peerUrlPlan.isPresent()) {
             // No host could join this member at its listed address.
-            return applyPeerUrl().orElseThrow();
+            return peerUrlPlan.orElseThrow();
         }
         // The old cluster still lists the hosts that have moved to a rebuilt one.
         List<String> otherHosts = target.otherClusters().stream()
@@ -297,21 +364,17 @@ public final class RepairPlanner {
         List<NextStep> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
             // A join needs a healthy cluster, which cannot be repaired during a split.
-            List<Member> unhealthy = target.members().orElseThrow().members().stream()
-                    .filter(member -> !target.isHealthy(member))
-                    .toList();
-            boolean ready = target.alarms().isEmpty()
-                    && unhealthy.size() <= 1
-                    && otherHosts.containsAll(hosts(unhealthy))
-                    && state.disruption().stream()
-                            .allMatch(record -> serving.stream().noneMatch(voter -> isFor(record, voter)));
+            Optional<Member> replaced = target.members().orElseThrow().members().stream()
+                    .filter(member -> !target.isHealthy(member) && otherHosts.contains(member.hostName()))
+                    .findFirst();
+            boolean ready = gates.joinOfOtherHost(replaced).isEmpty();
             NextStep keep = (ready ? Steps.join(serving) : NextStep.run(commands.stop()))
                     .withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
         for (OtherCluster other : target.distinctOtherClusters()) {
             if (!other.joinable()) {
-                steps.add(diagnosePeerUrl(other));
+                steps.add(checkPeerUrl(other));
                 continue;
             }
             NextStep keep = Steps.join(other.endpoint())
@@ -319,18 +382,22 @@ public final class RepairPlanner {
             steps.add(serving.isEmpty() ? keep : keep.on(hosts(serving)));
         }
         steps.replaceAll(step -> step.onlyIf(Condition.LOSS_ACCEPTED));
-        return new Plan(RepairAction.CHOOSE_CLUSTER, steps)
+        return Plan.of(RepairAction.CHOOSE_CLUSTER, steps)
                 .or(NextStep.manual(
                                 "If the clusters are unrelated, correct ETCD_INITIAL_CLUSTER and restart etcd-agent")
                         .optional());
     }
 
-    private Plan repairPeers() {
-        return diagnose("A join needs peer URLs that accept connections. To find the cause", state.refusingPeers());
+    private boolean hasPeersThatRefuseJoin() {
+        return needsJoin() && !state.refusingPeers().isEmpty();
     }
 
-    private static NextStep diagnosePeerUrl(OtherCluster other) {
-        return NextStep.diagnose()
+    private Plan repairPeers() {
+        return askHosts("A join needs peer URLs that accept connections. To find the cause", state.refusingPeers());
+    }
+
+    private static NextStep checkPeerUrl(OtherCluster other) {
+        return NextStep.findCause()
                 .withPurpose("No host can join " + other.describe()
                         + ", whose peer URLs refuse connections. To find the cause")
                 .on(hosts(other.members().voters()));
@@ -356,7 +423,12 @@ public final class RepairPlanner {
     // No quorum
 
     private Plan findCluster() {
-        Plan plan = Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional());
+        Plan plan = target.missingInitialPeers().isEmpty()
+                ? Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional())
+                : Plan.of(
+                        RepairAction.FIX_MANUALLY,
+                        bringBack(target.missingInitialPeers()),
+                        Steps.join(List.of()).optional());
         if (state.host().rebuildSource().isPresent()) {
             return plan.or(rebuild("If no member is left"));
         }
@@ -380,27 +452,57 @@ public final class RepairPlanner {
                 .toList();
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
-            // Only its own host can tell whether a running member still has its files.
+            // Waiting cannot help here. Only its own host can tell whether a running member still has its files.
             plan = (otherVoters().isEmpty()
                             ? Plan.of(RepairAction.REBUILD)
-                            : diagnose("To check the remaining data", otherVoters()))
+                            : askHosts("To check the remaining data", otherVoters()))
                     .or(rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
             plan = readLog();
         } else {
-            plan = (silent.isEmpty()
-                            ? Plan.of(
-                                    RepairAction.FIX_MANUALLY,
-                                    NextStep.manual(
-                                            "Check the network between the hosts and the firewall rules for the peer port"))
-                            : diagnose("To bring back the other members, which loses no data", silent))
-                    .or(rebuild("Only if a majority of the members is permanently lost"));
+            plan = reconnect(silent)
+                    .or(
+                            target.outage().compareTo(MIN_OUTAGE) < 0
+                                    ? List.of()
+                                    : rebuild("Only if a majority of the members is permanently lost"));
         }
         return (state.data() == Data.OTHER_CLUSTER || state.data() == Data.ROLLED_BACK)
                         && state.process() == ProcessState.DOWN
                 ? plan.or(startUnit("If all members were restored from the same snapshot, run on each host instead")
                         .optional())
                 : plan;
+    }
+
+    /**
+     * A host that is cut off cannot tell that from members that are down, and their hosts send the operator here. The first
+     * step therefore covers both, and is not another command to find the cause.
+     */
+    private Plan reconnect(List<Member> silent) {
+        if (silent.size() == 1 && hasUnusablePeerUrl(silent.get(0))) {
+            return Plan.of(
+                    RepairAction.FIX_MANUALLY,
+                    NextStep.manual("The quorum needs the added member, whose peer URL "
+                            + silent.get(0).peerUrls().get(0)
+                            + " leads to this host. If that is intended, start its etcd"));
+        }
+        List<Member> missing = silent.stream()
+                .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
+                .toList();
+        NextStep first = missing.isEmpty()
+                ? NextStep.manual("Check the network, the firewalls and the certificates between the peer ports")
+                : bringBack(hosts(missing));
+        return silent.isEmpty()
+                ? Plan.of(RepairAction.FIX_MANUALLY, first)
+                : Plan.of(
+                        RepairAction.DIAGNOSE,
+                        first,
+                        NextStep.findCause().on(hosts(silent)).optional());
+    }
+
+    private static NextStep bringBack(List<String> hosts) {
+        return NextStep.manual(
+                "Bring back " + hosts.stream().map(NextStep::sanitizeName).collect(Collectors.joining(" or "))
+                        + ", which loses nothing. If etcd runs there, repair the network");
     }
 
     /**
@@ -425,7 +527,6 @@ public final class RepairPlanner {
                 member -> steps.add(Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty())
                         .on(member.hostName())));
         // That comparison covers neither a backup nor a local member that does not respond.
-
         state.host()
                 .rebuildSource()
                 .filter(source ->
@@ -436,17 +537,20 @@ public final class RepairPlanner {
                                 + " at revision " + source.revision(),
                         source.backup())));
         if (steps.isEmpty()) {
-            return List.of(Steps.rebuild(
+            return List.of(Steps.dryRun(Steps.rebuild(
                             "If no member has usable data, copy a backup to this host and run",
-                            Optional.of(Path.of("FILE")))
+                            Optional.of(Path.of("FILE"))))
                     .optional());
         }
-        List<Member> running = target.members().stream()
-                .flatMap(list -> list.voters().stream())
-                .filter(voter -> target.liveness(voter) == Liveness.ALIVE)
-                .toList();
-        if (!running.isEmpty() && running.size() >= quorumSize()) {
-            // A rebuild is refused while a majority of the voters is running.
+        steps.replaceAll(Steps::dryRun);
+        if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
+            // The voters that stand in the way are stopped only if none of them can be serving clients.
+            if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
+                return List.of();
+            }
+            List<Member> running = target.members().orElseThrow().voters().stream()
+                    .filter(voter -> target.liveness(voter) == Liveness.ALIVE)
+                    .toList();
             steps.add(
                     0,
                     new NextStep("Only if the running members cannot form a quorum", commands.stop())
@@ -457,8 +561,8 @@ public final class RepairPlanner {
 
     // Alarms and lost writes
 
-    private boolean hasAlarm(String kind) {
-        return target.alarms().stream().anyMatch(alarm -> alarm.kind().equals(kind));
+    private boolean hasAlarm(Alarm.Type type) {
+        return target.alarms().stream().anyMatch(alarm -> alarm.is(type));
     }
 
     private Plan resolveCorruption() {
@@ -471,9 +575,9 @@ public final class RepairPlanner {
                 Steps.RECOVER
                         .withPurpose("Then, on the host of the stopped member")
                         .optional(),
-                Steps.rebuild(
+                Steps.dryRun(Steps.rebuild(
                                 "If there is no majority, stop all members except the one to keep, and run on its host",
-                                Optional.empty())
+                                Optional.empty()))
                         .optional());
     }
 
@@ -483,23 +587,13 @@ public final class RepairPlanner {
             return needsReplacement()
                     ? Plan.of(
                             RepairAction.REMOVE,
-                            withConsent(remove(
+                            withConsent(removeWithEtcdctl(
                                     "NOSPACE blocks the replacement while this member is listed. To remove it",
                                     state.member().get())))
                     : readLog();
         }
-        if (joiningMember().filter(member -> !target.isServing(member)).isPresent()) {
-            return resolveJoiningMember();
-        }
-        if (!state.otherMembers().stream().allMatch(target::isServing)) {
-            return repairOthers();
-        }
-        if (otherRecord().isPresent()) {
-            return awaitOtherHost();
-        }
-        return isUnderMaintenance()
-                ? endMaintenance()
-                : Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM));
+        return Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM))
+                .unlessRefusedBy(gates.clearAlarm());
     }
 
     /** Also true if the rolled-back voters cannot be replaced, because the quorum depends on them. */
@@ -510,6 +604,10 @@ public final class RepairPlanner {
     }
 
     private Plan resolveLostWrites() {
+        return chooseHistory().unlessRefusedBy(gates.acceptRollback());
+    }
+
+    private Plan chooseHistory() {
         NextStep accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
         if (canKeepUniqueWrites()) {
             return keepLocalWritesOr(accept.withPurpose("To give them up and continue with the restored data instead"));
@@ -522,7 +620,7 @@ public final class RepairPlanner {
                 otherVoters().stream().filter(voter -> !target.isServing(voter)).toList();
         return down.isEmpty()
                 ? Plan.of(RepairAction.ACCEPT_ROLLBACK, accept)
-                : diagnose("To see whether the missing writes still exist", down)
+                : askHosts("To see whether the missing writes still exist", down)
                         .or(accept);
     }
 
@@ -533,7 +631,7 @@ public final class RepairPlanner {
 
     /** This host may have the only copy of acknowledged writes, so the step that gives them up comes last. */
     private Plan keepLocalWritesOr(NextStep discard) {
-        return new Plan(RepairAction.CHOOSE_CLUSTER, keepLocalWrites()).or(discard);
+        return Plan.of(RepairAction.CHOOSE_CLUSTER, keepLocalWrites()).or(discard);
     }
 
     private List<NextStep> keepLocalWrites() {
@@ -541,34 +639,23 @@ public final class RepairPlanner {
                 new NextStep("To keep this member's writes, and lose the cluster's later ones", commands.stop())
                         .on(hosts(target.servingVoters()))
                         .optional(),
-                Steps.rebuild("Once those members are stopped, run on this host", Optional.empty())
+                Steps.dryRun(Steps.rebuild("Once those members are stopped, run on this host", Optional.empty()))
                         .optional());
     }
 
     // The disruption record
 
-    /** Host names need not be unique, so they count only for a record whose member is not listed for another host. */
     private Optional<Disruption> otherRecord() {
-        return state.disruption()
-                .filter(record -> state.otherMembers().stream().anyMatch(member -> isFor(record, member))
-                        || (state.member()
-                                        .filter(member -> isFor(record, member))
-                                        .isEmpty()
-                                && !record.host().equals(state.host().node().host())));
-    }
-
-    private static boolean isFor(Disruption record, Member member) {
-        return record.memberId().equals(member.id().hex());
+        return state.disruption().filter(record -> !state.isOwn(record));
     }
 
     private Plan awaitOtherHost() {
         Disruption record = otherRecord().orElseThrow();
-        Optional<Member> member = state.otherMembers().stream()
-                .filter(other -> isFor(record, other))
-                .findFirst();
+        Optional<Member> member =
+                state.otherMembers().stream().filter(record::isFor).findFirst();
         Plan plan = Plan.of(
                 RepairAction.DIAGNOSE,
-                NextStep.diagnose()
+                NextStep.findCause()
                         .withPurpose("To see how to end the maintenance")
                         .on(record.host()));
         if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
@@ -578,28 +665,30 @@ public final class RepairPlanner {
         return plan.or(onTargetHost(UnlockRequest.forceStep(record.operation(), record.host())));
     }
 
+    /** A member that needs new data is replaced instead, unless the record of a reboot blocks the repair of the others. */
     private boolean isUnderMaintenance() {
-        return isServing()
-                ? state.disruption().isPresent() || state.intent() != Intent.NONE
-                : state.disruption().isPresent() && state.member().isEmpty();
+        if (!isServing()) {
+            return state.disruption().isPresent() && state.member().isEmpty();
+        }
+        return (state.disruption().isPresent() || state.intent() != Intent.NONE)
+                && (!state.needsNewData() || (awaitsReboot() && state.data() == Data.ABSENT));
+    }
+
+    private boolean awaitsReboot() {
+        return state.disruption()
+                .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
+                .isPresent();
     }
 
     private Plan endMaintenance() {
-        boolean awaitsReboot = state.disruption()
-                .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
-                .isPresent();
-        // The record of a reboot would block the repair of the others, and its release leaves etcd running.
-        if (isServing() && state.needsNewData() && (canReplace() || !awaitsReboot || state.data() != Data.ABSENT)) {
-            return canReplace() ? replace() : repairOthers();
-        }
         return switch (state.intent()) {
             case KEEP_STOPPED ->
                 Plan.of(
                         RepairAction.START,
-                        awaitsReboot ? Steps.RELEASE_REBOOT_LOCK : Steps.START.withPurpose("To end the maintenance"));
-            case OPERATING, KEEP_RUNNING -> AWAIT;
+                        awaitsReboot() ? Steps.RELEASE_REBOOT_LOCK : Steps.START.withPurpose("To end the maintenance"));
+            case OPERATING, KEEP_RUNNING -> await();
             case NONE ->
-                AWAIT.or(state.disruption()
+                await().or(state.disruption()
                         .map(record -> UnlockRequest.forceStep(record.operation(), record.host()))
                         .orElseThrow());
         };
@@ -621,13 +710,6 @@ public final class RepairPlanner {
                 || state.membership() == Membership.NONE;
     }
 
-    /** A recovery needs a quorum of the other voters. A join needs all of them. */
-    private boolean canReplace() {
-        return needsReplacement()
-                && (unhealthyOthers().isEmpty()
-                        || (!needsJoin() && otherVotersQuorum().answer() == Answer.YES));
-    }
-
     private Plan replace() {
         if (isServing()) {
             return stopServingMember();
@@ -641,6 +723,10 @@ public final class RepairPlanner {
                                     "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match",
                                     "etcd-agentctl members")));
         }
+        return chooseReplacement().unlessRefusedBy(needsJoin() ? gates.join() : gates.recover());
+    }
+
+    private Plan chooseReplacement() {
         NextStep join = state.cluster()
                 .successor()
                 .map(other -> Steps.join(other.endpoint()))
@@ -650,7 +736,9 @@ public final class RepairPlanner {
         }
         Plan plan = needsJoin()
                 ? Plan.of(RepairAction.JOIN, withConsent(join))
-                : Plan.of(RepairAction.RECOVER, withConsent(Steps.RECOVER));
+                : Plan.of(
+                        RepairAction.RECOVER,
+                        withConsent(isSuspectOnly() ? Steps.dryRun(Steps.RECOVER) : Steps.RECOVER));
         // Unlike a removal or a successor, a rollback of the others that no agent has noticed was nobody's decision.
         if (canKeepUniqueWrites() && state.membership() == Membership.LISTED && !needsJoin()) {
             return keepLocalWritesOr(withConsent(Steps.RECOVER));
@@ -664,6 +752,10 @@ public final class RepairPlanner {
         return state.membership() == Membership.REMOVED && !needsJoin()
                 ? plan.or(Steps.LEAVE.withPurpose("If the removal was intended"))
                 : plan;
+    }
+
+    private boolean isSuspectOnly() {
+        return !state.needsNewData() && state.uniqueWrites().level() == Level.NONE;
     }
 
     private NextStep withConsent(NextStep step) {
@@ -692,25 +784,22 @@ public final class RepairPlanner {
                                             "If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
                                     .onlyIf(Condition.LOSS_ACCEPTED));
         }
-        if (otherVoters().size() < quorumSize() && target.alarms().isEmpty()) {
+        if (otherVoters().size() < quorumSize() && state.member().isPresent()) {
             // Unlike a stop, a removal also reduces the size of the quorum.
             return Plan.of(
-                    RepairAction.REMOVE,
-                    new NextStep(
-                            "To replace the member without losing the quorum",
-                            Steps.LEAVE.command() + " && "
-                                    + Steps.join(otherVoters()).command()));
+                            RepairAction.REMOVE,
+                            new NextStep(
+                                    "To replace the member without losing the quorum",
+                                    Steps.LEAVE.command() + " && "
+                                            + Steps.join(otherVoters()).command()))
+                    .unlessRefusedBy(gates.leave());
         }
-        // The agent's own stop is refused during a maintenance, and while any other voter is unhealthy.
-        String stop = state.intent() == Intent.NONE
-                        && unhealthyOthers().isEmpty()
-                        && target.alarms().isEmpty()
-                        && target.findings().stream().noneMatch(Finding::isOutboundFailure)
-                        && otherVoters().stream().noneMatch(target::isFlapping)
-                ? "etcd-agentctl stop"
-                : commands.stop();
+        // The gates of the recovery show that the quorum does not depend on this member, however it is stopped.
+        String stop = gates.stop().isEmpty() ? "etcd-agentctl stop" : commands.stop();
         Plan plan = Plan.of(
-                RepairAction.STOP, new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command()));
+                        RepairAction.STOP,
+                        new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command()))
+                .unlessRefusedBy(gates.recoverAfterStop());
         return state.data() == Data.ROLLED_BACK
                 ? plan.or(Steps.ACCEPT_ROLLBACK.withPurpose("If the restore was intended"))
                 : plan;
@@ -732,12 +821,14 @@ public final class RepairPlanner {
                                         isServing() && state.disruption().isEmpty() && !needsReplacement())
                                 .stream())
                 .filter(member -> member.learner() || !member.isStarted())
-                .filter(member -> !target.isStandby(member) || mustJoinAsLearner())
+                .filter(member -> !target.isStandby(member) || isLearnerInTheWay())
                 .findFirst();
     }
 
-    private boolean mustJoinAsLearner() {
-        return needsReplacement() && (needsJoin() || !otherVotersQuorum().toleratesUnstartedVoter());
+    private boolean isLearnerInTheWay() {
+        return needsReplacement()
+                && (needsJoin() ? gates.join() : gates.recover())
+                        .stream().anyMatch(gate -> gate.is(GateId.NO_LEARNER_JOINING));
     }
 
     private Plan resolveJoiningMember() {
@@ -751,8 +842,34 @@ public final class RepairPlanner {
                             "member promote " + member.id().hex()),
                     Steps.LEAVE.withPurpose("To remove it instead").on(member.hostName()));
         }
-        return diagnose("To finish the join of " + member.label(), List.of(member))
-                .or(remove("If its host is lost or was never set up", member).onlyIf(Condition.HOST_LOST));
+        if (hasUnusablePeerUrl(member)) {
+            return Plan.of(
+                            RepairAction.REMOVE,
+                            onServingHost(Steps.remove(
+                                    "No host can join with the peer URL "
+                                            + member.peerUrls().get(0) + ". To remove that entry",
+                                    member.id())))
+                    .unlessRefusedBy(gates.remove(member));
+        }
+        return findCause(member)
+                .map(this::fix)
+                .orElseGet(() -> askHosts("To finish the join of " + member.label(), List.of(member)))
+                .or(remove("If its host is lost or was never set up", member, Condition.HOST_LOST));
+    }
+
+    /** The entry leads to this host, whose etcd has another peer URL, so asking its host would be a circle. */
+    private boolean hasUnusablePeerUrl(Member member) {
+        List<URI> own = state.host().config().map(LocalMember::peerUrls).orElse(List.of());
+        if (member.isStarted()
+                || own.isEmpty()
+                || EtcdSettings.isLoopbackOrWildcard(own)
+                || !Collections.disjoint(own, member.peerUrls())) {
+            return false;
+        }
+        return EtcdSettings.isLoopbackOrWildcard(member.peerUrls())
+                || member.peerUrls().stream()
+                        .map(UrlHost::of)
+                        .anyMatch(own.stream().map(UrlHost::of).toList()::contains);
     }
 
     private List<Member> unhealthyOthers() {
@@ -772,22 +889,26 @@ public final class RepairPlanner {
                 .map(this::fix)
                 .map(fix -> unexplained.isEmpty()
                         ? fix
-                        : fix.or(diagnose("To find the cause", unexplained).steps()))
-                .orElseGet(() -> diagnose("To find the cause", unhealthyOthers()));
+                        : fix.or(NextStep.findCause().on(hosts(unexplained)).optional()))
+                .orElseGet(() ->
+                        isOnlyHidden(unexplained) ? checkClientAccess() : askHosts("To find the cause", unexplained));
         if (needsJoin() && state.member().isPresent() && !isServing()) {
             // A join replaces only its own host's member, and needs all others.
-            NextStep step = state.process() == ProcessState.DOWN
-                    ? remove(
+            plan = state.process() == ProcessState.DOWN
+                    ? plan.or(remove(
                             "If that host must join too, first remove this host's member",
-                            state.member().get())
-                    : new NextStep("If that host must join too, first stop etcd here", commands.stop());
-            plan = plan.or(step.onlyIf(Condition.LOSS_ACCEPTED));
+                            state.member().get(),
+                            Condition.LOSS_ACCEPTED))
+                    : plan.or(new NextStep("If that host must join too, first stop etcd here", commands.stop())
+                            .onlyIf(Condition.LOSS_ACCEPTED));
         }
         List<Member> lost = unhealthyOthers().stream()
                 .filter(member ->
-                        isAbsent(member) || (hasAlarm("NOSPACE") && target.liveness(member) != Liveness.ALIVE))
+                        isAbsent(member) || (hasAlarm(Alarm.Type.NOSPACE) && target.liveness(member) != Liveness.ALIVE))
                 .toList();
-        if (lost.size() == 1 && target.alarms().isEmpty() && unhealthyOthers().size() == 1 && isServing()) {
+        if (lost.size() == 1
+                && isServing()
+                && gates.joinOfOtherHost(Optional.of(lost.get(0))).isEmpty()) {
             // If the host is up, it may have been reinstalled, so that its own agent does not know this cluster.
             Member member = lost.get(0);
             NextStep replace = Steps.replace(target, member);
@@ -798,19 +919,43 @@ public final class RepairPlanner {
                             : replace.on(NextStep.Scope.NEW_HOST));
         }
         return plan.or(lost.stream()
-                .map(member -> remove("To remove " + member.label() + " if its host is permanently lost", member)
-                        .onlyIf(Condition.HOST_LOST))
+                .flatMap(member -> remove(
+                        "To remove " + member.label() + " if its host is permanently lost", member, Condition.HOST_LOST)
+                        .stream())
                 .toList());
+    }
+
+    /** A read needs a quorum, so if too few members are seen to serve, the silent ones work. Their hosts would say the same of this one. */
+    private boolean isOnlyHidden(List<Member> members) {
+        return target.servingVoters().size() < quorumSize()
+                && members.stream()
+                        .allMatch(member -> target.status(member.id()).isEmpty());
+    }
+
+    private static Plan checkClientAccess() {
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
+                new NextStep(
+                        "Other members work, but this agent cannot query them. Check their client URLs, their client ports and their certificates. To see what it uses",
+                        "etcd-agent --check-config"));
     }
 
     private boolean isAbsent(Member member) {
         return target.absences().containsKey(member.id());
     }
 
-    private NextStep remove(String purpose, Member member) {
-        return hasAlarm("NOSPACE")
-                ? Steps.etcdctl(purpose, state, "member remove " + member.id().hex())
-                : onServingHost(Steps.remove(purpose, member.id()));
+    /** Returns no step if the removal would be refused. During NOSPACE, the agent cannot take the lock that it needs. */
+    private List<NextStep> remove(String purpose, Member member, Condition condition) {
+        if (hasAlarm(Alarm.Type.NOSPACE)) {
+            return List.of(removeWithEtcdctl(purpose, member).onlyIf(condition));
+        }
+        return gates.remove(member).isEmpty()
+                ? List.of(onServingHost(Steps.remove(purpose, member.id())).onlyIf(condition))
+                : List.of();
+    }
+
+    private NextStep removeWithEtcdctl(String purpose, Member member) {
+        return Steps.etcdctl(purpose, state, "member remove " + member.id().hex());
     }
 
     private NextStep onServingHost(NextStep step) {
@@ -826,17 +971,13 @@ public final class RepairPlanner {
         return state.otherMembers().stream().filter(member -> !member.learner()).toList();
     }
 
-    private RemainingQuorum otherVotersQuorum() {
-        return new RemainingQuorum(target, otherVoters(), quorumSize());
-    }
-
     private int quorumSize() {
         return target.members().orElseThrow().quorum();
     }
 
-    private static Plan diagnose(String purpose, List<Member> members) {
+    private static Plan askHosts(String purpose, List<Member> members) {
         return Plan.of(
-                RepairAction.DIAGNOSE, NextStep.diagnose().withPurpose(purpose).on(hosts(members)));
+                RepairAction.DIAGNOSE, NextStep.findCause().withPurpose(purpose).on(hosts(members)));
     }
 
     private static List<String> hosts(List<Member> members) {

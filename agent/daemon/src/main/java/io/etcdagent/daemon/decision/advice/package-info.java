@@ -1,4 +1,4 @@
-/** What the operator should do next. {@code RepairPlanner} selects one action, and {@code Steps} spells its command. */
+/** What the operator should do next. {@code RepairPlanner} selects one action that its gates allow. */
 @NullMarked
 package io.etcdagent.daemon.decision.advice;
 

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationKind;
 import java.util.List;
 import java.util.Optional;
 
@@ -56,14 +57,12 @@ public record Assessment(
      * @param config etcd's settings, if they are readable
      * @param rebuildSource the local source that loses least; looked for only if there is no quorum
      * @param peerSettings those of etcd's next start, if the preflight could read them
-     * @param restartable whether the preflight would allow a restart once the member list has those peer URLs
      */
     public record Host(
             NodeIdentity node,
             Optional<LocalMember> config,
             Optional<RebuildSource> rebuildSource,
-            Optional<PeerSettings> peerSettings,
-            boolean restartable) {}
+            Optional<PeerSettings> peerSettings) {}
 
     public enum Membership {
         LISTED,
@@ -109,7 +108,18 @@ public record Assessment(
         /** Crash recovery starts etcd by itself. Only a replacement of the member is accepted. */
         KEEP_RUNNING,
         /** The member is under maintenance until an operator starts it. */
-        KEEP_STOPPED
+        KEEP_STOPPED;
+
+        /** Returns whether the agent accepts a request of this kind. */
+        public boolean admits(OperationKind kind) {
+            return switch (this) {
+                case NONE -> true;
+                case OPERATING -> false;
+                case KEEP_RUNNING -> kind.changesLocalMember();
+                case KEEP_STOPPED ->
+                    kind.changesLocalMember() || kind == OperationKind.START || kind == OperationKind.GUARD;
+            };
+        }
     }
 
     /** The manual fix for a fault of the host, such as a wrong setting or a full disk. */
@@ -130,6 +140,13 @@ public record Assessment(
         return (data != Data.USABLE && data != Data.SUSPECT && data != Data.UNKNOWN)
                 || membership == Membership.REMOVED
                 || membership == Membership.UNSTARTED;
+    }
+
+    /** Host names need not be unique, so they count only for a record whose member is not listed for another host. */
+    public boolean isOwn(Disruption record) {
+        return otherMembers().stream().noneMatch(record::isFor)
+                && (member.filter(record::isFor).isPresent()
+                        || record.host().equals(host.node().host()));
     }
 
     /** Returns the members of the target cluster on other hosts. */

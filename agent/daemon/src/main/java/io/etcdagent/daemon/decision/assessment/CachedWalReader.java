@@ -68,7 +68,7 @@ public final class CachedWalReader {
         List<String> segments = MemberFiles.segments(files.wal());
         WalSummary summary = WalSummary.of(files, locks, limit);
         if (!fingerprints(files).equals(fingerprints)) {
-            throw new IOException("the files changed during the read. To retry: etcd-agentctl diagnose");
+            throw new IOException("the files changed during the read");
         }
         Path latestSegment = files.wal().resolve(segments.get(segments.size() - 1));
         if (!locks.isUnlocked(latestSegment)) {

@@ -25,6 +25,8 @@ import java.util.stream.Collectors;
  */
 public record DataContents(LocalData owner, Optional<Database> database, Optional<WalWrites> log) {
 
+    public static final DataContents UNKNOWN = new DataContents(LocalData.UNKNOWN, Optional.empty(), Optional.empty());
+
     /** Limits the memory for listing keys. The agent's own keys never reach this size. */
     private static final long MAX_LISTED_BYTES = 64L << 20;
 

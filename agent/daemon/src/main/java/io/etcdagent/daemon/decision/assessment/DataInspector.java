@@ -43,7 +43,7 @@ public record DataInspector(
                         settings.dataDirectory().value(),
                         settings.walDirectory().value(),
                         keys))
-                .orElse(new DataContents(LocalData.UNKNOWN, Optional.empty(), Optional.empty()));
+                .orElse(DataContents.UNKNOWN);
     }
 
     /** Compares the local data with a cluster, which need not be this agent's own. */

@@ -42,6 +42,11 @@ public final class LocalIdentity {
                         new LocalNode(view.members().orElseThrow().clusterId(), member.id(), member.name(), host));
     }
 
+    /** Returns etcd's current settings, or empty if they are unavailable. */
+    public Optional<LocalMember> settings() {
+        return settings.get();
+    }
+
     /** Returns the member in etcd's settings with its last known ID, or empty if the settings are unavailable. */
     public Optional<ConfiguredMember> configuredMember() {
         ClusterView view = latestView.get();
@@ -59,8 +64,7 @@ public final class LocalIdentity {
      * healthy because it still dials its peers, but it cannot receive a snapshot or reach another member whose peer URL
      * is also outdated.
      */
-    public Optional<PeerUrlChange> findOutdatedPeerUrl() {
-        ClusterView view = latestView.get();
+    public Optional<PeerUrlChange> findOutdatedPeerUrl(ClusterView view) {
         Member member = view.localMember().orElse(null);
         LocalMember configured = settings.get().orElse(null);
         if (member == null

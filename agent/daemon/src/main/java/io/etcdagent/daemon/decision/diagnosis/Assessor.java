@@ -26,7 +26,6 @@ import io.etcdagent.protocol.NextStep;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Stream;
 
 /** Derives the {@link Assessment} from the evidence and the failures that match it. Performs no I/O. */
@@ -58,11 +57,7 @@ final class Assessor {
                         evidence.node(),
                         evidence.localConfig(),
                         context.rebuildSource(),
-                        context.preflight().peerSettings(),
-                        context.preflight()
-                                .excluding(Set.of(Kind.PEER_URL_MISMATCH))
-                                .restartBlockers()
-                                .isEmpty()),
+                        context.preflight().peerSettings()),
                 evidence.cluster(),
                 context.target(),
                 assessor.member(),
@@ -81,8 +76,7 @@ final class Assessor {
                 context.peerUrlTaken(),
                 matches.isEmpty()
                         ? evidence.notServing().message()
-                        : "Diagnosis (" + matches.get(0).failure().id().wireName() + "): "
-                                + matches.get(0).describe(evidence),
+                        : matches.get(0).describe(evidence),
                 matches.stream()
                         .findFirst()
                         .map(Match::failure)

@@ -8,12 +8,14 @@ import io.etcdagent.daemon.decision.diagnosis.Evidence.Condition;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Kind;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.nextstart.HostPreflight;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
@@ -70,6 +72,21 @@ final class Diagnosis {
 
     static Assessment assess(Evidence evidence, boolean examined) {
         return Assessor.assess(evidence, match(evidence), examined);
+    }
+
+    static Recommendation recommend(Evidence evidence, boolean examined) {
+        Assessment assessment = assess(evidence, examined);
+        return new Recommendation(evidence.observation(), assessment, plan(assessment, evidence));
+    }
+
+    private static Plan plan(Assessment assessment, Evidence evidence) {
+        ClusterView cluster = evidence.cluster();
+        Optional<ConfiguredMember> configured = evidence.localConfig()
+                .map(config -> ConfiguredMember.of(config, cluster.localId()).withFallbackId(cluster.members()));
+        return RepairPlanner.plan(
+                assessment,
+                new GatePreview(
+                        assessment, evidence.observation(), evidence.context().preflight(), configured));
     }
 
     /** Returns the matching failures, cause first. */
@@ -191,7 +208,7 @@ final class Diagnosis {
     static DiagnosisReport of(Evidence evidence) {
         List<Match> matches = match(evidence);
         Assessment assessment = Assessor.assess(evidence, matches, true);
-        Plan plan = RepairPlanner.plan(assessment);
+        Plan plan = plan(assessment, evidence);
         List<FindingView> findings = new ArrayList<>();
         matches.forEach(match ->
                 findings.add(toView(match, findings.isEmpty() ? plan.steps() : List.of(), assessment, evidence)));

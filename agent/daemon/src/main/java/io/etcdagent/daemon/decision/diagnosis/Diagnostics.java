@@ -77,10 +77,15 @@ public final class Diagnostics {
         return Diagnosis.assess(collect(observation, context), true);
     }
 
-    /** Like {@link #assess}, but reads neither the disk nor the log, and therefore does not block. */
-    public Assessment assessCached(HealthObservation observation, Optional<LocalMember> member, Context context) {
+    /** Returns that assessment with its plan. */
+    Recommendation examine(HealthObservation observation, Context context) {
+        return Diagnosis.recommend(collect(observation, context), true);
+    }
+
+    /** Like {@link #examine}, but reads neither the disk nor the log, and therefore does not block. */
+    Recommendation recommendUnexamined(HealthObservation observation, Optional<LocalMember> member, Context context) {
         EtcdLog noLog = new EtcdLog(List.of(), List.of());
-        return Diagnosis.assess(
+        return Diagnosis.recommend(
                 new Evidence(
                         node,
                         observation,

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
@@ -186,7 +187,9 @@ record DiskEvidence(
         return ConditionResult.of(
                 evidence.disk().filter(DiskEvidence::corruptAlarm).isPresent()
                         && evidence.quorumWithoutMember().isMet()
-                        && !Evidence.alarmActive("CORRUPT").evaluate(evidence).isMet(),
+                        && !Evidence.alarmActive(Alarm.Type.CORRUPT)
+                                .evaluate(evidence)
+                                .isMet(),
                 "Its database file records a CORRUPT alarm, which the other members do not report.");
     }
 

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
@@ -157,7 +159,8 @@ record Evidence(
     /** Returns the local member's name and ID, or whichever of them is available. */
     String localLabel() {
         return localId()
-                .map(cluster()::label)
+                .flatMap(cluster()::find)
+                .map(cluster()::name)
                 .or(() -> localConfig.map(config -> config.settings().name().value()))
                 .orElse("the local member");
     }
@@ -182,6 +185,15 @@ record Evidence(
         String command = step.command();
         return new NextStep(
                 expand(step.purpose()), command == null ? null : expand(command), step.target(), step.condition());
+    }
+
+    /** Met if etcd's TLS files or settings are unusable. The agent connects with those, unless it has its own. */
+    ConditionResult tlsFilesUnusable() {
+        return ConditionResult.metIfPresent(context.preflight().findings().stream()
+                .filter(finding -> finding.kind() == PreflightFinding.Kind.INVALID_CERTIFICATE
+                        || finding.kind() == PreflightFinding.Kind.SETTINGS_REJECTED)
+                .map(PreflightFinding::message)
+                .findFirst());
     }
 
     ConditionResult clonedHost() {
@@ -360,11 +372,11 @@ record Evidence(
         };
     }
 
-    static Condition alarmActive(String kind) {
+    static Condition alarmActive(Alarm.Type kind) {
         return evidence -> {
             // Before 3.6, etcd raises CORRUPT with member ID 0.
             String affectedMembers = evidence.cluster().alarms().stream()
-                    .filter(alarm -> alarm.kind().equals(kind))
+                    .filter(alarm -> alarm.is(kind))
                     .map(alarm -> alarm.member().isNone()
                             ? "an unspecified member (etcd does not report which member differs)"
                             : evidence.cluster().label(alarm.member()))

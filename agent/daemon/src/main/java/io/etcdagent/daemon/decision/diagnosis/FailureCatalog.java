@@ -17,9 +17,10 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMEND
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -28,6 +29,7 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.resources.HealthChecks;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Scope;
@@ -276,7 +278,7 @@ final class FailureCatalog {
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
                     .describe("The disk that holds {data} is failing.")
                     .nextStep(CHECK_DISK)
-                    .nextStep("Repair or replace the disk, then run", "etcd-agentctl diagnose")
+                    .nextStep("Repair or replace the disk, then run", "etcd-agentctl health")
                     .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logPatterns("db file is flocked by another process, or taking too long")
@@ -451,7 +453,7 @@ final class FailureCatalog {
                     .nextStep("Compare them", "{settings}; {etcdctl} member list")
                     .nextStep(new NextStep(
                                     "Correct the settings. If another member has a new address, run on its host",
-                                    "etcd-agentctl diagnose")
+                                    "etcd-agentctl health")
                             .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
@@ -513,10 +515,7 @@ final class FailureCatalog {
                     .nextStep("Check their validity periods", "openssl x509 -in FILE -noout -dates")
                     .nextStep("Check the clock", "date -u")
                     .manualStep("Renew the certificate. etcd loads it for new connections without a restart.")
-                    .nextStep(new NextStep(
-                                    "If the CA has expired, replace all files, then run on all hosts at once",
-                                    "systemctl restart {quoted-unit}")
-                            .optional())
+                    .nextStep(NextStep.manual(HealthChecks.CA_ROTATION_GUIDE).optional())
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
             // Cluster state and performance
@@ -542,7 +541,7 @@ final class FailureCatalog {
                             NOT_RECOMMENDED),
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
-                    .unless(ClusterEvidence::serverTlsFault)
+                    .unless(ClusterEvidence::serverTlsFault, Evidence::tlsFilesUnusable)
                     .describe(Quorum.UNKNOWN.describe())
                     .nextStep(
                             "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CERT and ETCD_AGENT_KEY, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
@@ -558,7 +557,7 @@ final class FailureCatalog {
                     .logPatterns("revision from follower must be less than or equal to leader's")
                     .logPatterns("[Dd]etected compaction hash mismatch")
                     .logPatterns("mismatched hashes \\d+ and \\d+ for revision")
-                    .definedBy(alarmActive("CORRUPT"))
+                    .definedBy(alarmActive(Alarm.Type.CORRUPT))
                     .unless(Evidence::noServingVoter)
                     .describe(
                             "The members have inconsistent data, and etcd rejects writes until the CORRUPT alarm is disarmed.")
@@ -567,7 +566,7 @@ final class FailureCatalog {
                     .logPatterns("mvcc: database space exceeded")
                     .logPatterns("exceeded backend quota")
                     .logPatterns("alarm NOSPACE raised", "alarm raised.*NOSPACE")
-                    .definedBy(alarmActive("NOSPACE"))
+                    .definedBy(alarmActive(Alarm.Type.NOSPACE))
                     // The alarm cannot be cleared until one of two clusters has been discarded.
                     .unless(Evidence::noServingVoter, ClusterEvidence::twoClusters)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
@@ -648,9 +647,9 @@ final class FailureCatalog {
                 && finding.kind() != PreflightFinding.Kind.PEER_URL_MISMATCH) {
             entry.thenRetry();
         }
-        // The planner spells the commands that this step points to.
+        // These steps point to the plan, of which this entry becomes a part.
         List<NextStep> steps = finding.nextSteps().stream()
-                .filter(step -> !step.equals(Steps.SHOW_PEER_URL_UPDATE))
+                .filter(step -> !step.equals(Steps.SHOW_PEER_URL_UPDATE) && !step.equals(NextStep.findCause()))
                 .toList();
         return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> steps))
                 .build(

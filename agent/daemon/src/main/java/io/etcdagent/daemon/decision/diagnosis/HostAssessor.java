@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
@@ -20,12 +19,10 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** Collects what the agent knows about its cluster, and has {@link Diagnostics} assess this host against it. */
@@ -65,21 +62,24 @@ public final class HostAssessor {
     }
 
     public DiagnosisReport diagnose(Intent intent) {
-        return exclusively(observation -> diagnostics.diagnose(observation, readContext(observation, intent)));
+        return exclusively(() -> {
+            HealthObservation observation = cluster.health().refreshOrUnknown();
+            return diagnostics.diagnose(observation, readContext(observation, intent));
+        });
     }
 
     public Assessment assess(HealthObservation observation, Intent intent) {
         return diagnostics.assess(observation, readContext(observation, intent));
     }
 
-    /** Like {@link #assess}, but on a fresh health check, and never at the same time as a diagnosis. */
-    public Assessment examine(Intent intent) {
-        return exclusively(observation -> assess(observation, intent));
+    /** Like {@link #assess}, but with the plan, and never at the same time as a diagnosis. */
+    Recommendation examine(HealthObservation observation, Intent intent) {
+        return exclusively(() -> diagnostics.examine(observation, readContext(observation, intent)));
     }
 
-    private <T> T exclusively(Function<HealthObservation, T> task) {
+    private <T> T exclusively(Supplier<T> task) {
         AtomicReference<T> result = new AtomicReference<>();
-        diagnosisMutex.run(() -> result.set(task.apply(cluster.health().refreshOrUnknown())));
+        diagnosisMutex.run(() -> result.set(task.get()));
         return Objects.requireNonNull(result.get());
     }
 
@@ -107,9 +107,8 @@ public final class HostAssessor {
                 target.quorum() == Quorum.SERVING ? Optional.empty() : rebuildSource.get());
     }
 
-    /** Returns the steps of the plan for the last health check. Does not block. */
-    public List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation) {
-        HealthObservation observation = cluster.health().latest();
+    /** Plans without reading etcd's data and log. Does not block. See {@link Advisor#nextSteps}. */
+    Recommendation recommendUnexamined(HealthObservation observation, Intent intent, Optional<String> endedOperation) {
         // That preflight has not judged this host against a successor.
         PreflightReport report =
                 observation.cluster().successor().isPresent() ? PreflightReport.PASSED : latestPreflight.get();
@@ -122,8 +121,7 @@ public final class HostAssessor {
                 List.of(),
                 false,
                 Optional.empty());
-        return RepairPlanner.plan(diagnostics.assessCached(observation, settings.get(), context))
-                .steps();
+        return diagnostics.recommendUnexamined(observation, settings.get(), context);
     }
 
     private Optional<Disruption> readDisruption(ClusterView otherCluster) {

@@ -37,7 +37,7 @@ public final class ClearAlarmGates {
         return Gate.pruneCauses(List.of(
                 reachable,
                 noSpaceAlarm(cluster).toView(GateId.NOSPACE_ACTIVE),
-                StopGates.noAlarm(cluster, Set.of("NOSPACE")).toView(GateId.NO_ALARM),
+                StopGates.noAlarm(cluster, Set.of(Alarm.Type.NOSPACE)).toView(GateId.NO_ALARM),
                 allMembersHealthy(cluster).toView(GateId.ALL_MEMBERS_HEALTHY),
                 StopGates.noOtherDisruption(record).toView(GateId.NO_OTHER_DISRUPTION),
                 StopGates.lockAvailable(lock).toView(GateId.LOCK_AVAILABLE)));

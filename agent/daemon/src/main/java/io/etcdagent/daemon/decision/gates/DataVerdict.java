@@ -45,6 +45,7 @@ public record DataVerdict(UniqueWrites uniqueWrites, Optional<String> doubt) {
                 .findFirst()
                 .flatMap(other -> GateId.find(other.name()))
                 .map(gate::withCause)
-                .orElseGet(() -> gate.passed() || doubt.isEmpty() ? gate : gate.withNext(List.of(NextStep.diagnose())));
+                .orElseGet(
+                        () -> gate.passed() || doubt.isEmpty() ? gate : gate.withNext(List.of(NextStep.findCause())));
     }
 }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.decision.gates;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.advice.Steps;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -34,7 +34,7 @@ public final class DiskSpaceGate {
     public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
         Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);
         if (status.isEmpty()) {
-            return fail("The local member does not report its database size.", NextStep.diagnose())
+            return fail("The local member does not report its database size.", NextStep.findCause())
                     .toView(GateId.DISK_SPACE);
         }
         String label = cluster.label(status.get().memberId());

@@ -7,12 +7,12 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.DataContents;
 import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -22,6 +22,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -103,6 +104,24 @@ public final class JoinGates {
                     .members()
                     .map(MemberList::clusterId)
                     .equals(target.members().map(MemberList::clusterId));
+        }
+
+        /**
+         * Returns the cluster as it will be once the join has stopped the local etcd, to which the ports of a member with
+         * this host's peer URL belong. If they are open although that is down, the member is alive elsewhere.
+         */
+        public ClusterView asJoinTarget(ClusterView cluster) {
+            return cluster.toBuilder()
+                    .observations(cluster.observations().stream()
+                            .map(probe -> isLocalEtcd(probe, cluster) ? probe.withLiveness(Liveness.DEAD) : probe)
+                            .toList())
+                    .build();
+        }
+
+        private boolean isLocalEtcd(MemberObservation probe, ClusterView cluster) {
+            return configuredMember.isOnThisHost(probe.member())
+                    && !cluster.hasForeignAddress(probe.member())
+                    && !(isEtcdDown() && probe.liveness() == Liveness.ALIVE);
         }
 
         public boolean isEtcdDown() {
@@ -292,7 +311,7 @@ public final class JoinGates {
         if (!member.learner() && context.cluster().liveness(member) == Liveness.ALIVE) {
             return fail(
                     member.label() + " is unhealthy but may still be running: a process is listening on its address.",
-                    GateMessages.runOn(List.of(member), "etcd-agentctl diagnose"),
+                    GateMessages.runOn(List.of(member), "etcd-agentctl health"),
                     new NextStep(
                                     "To stop it and replace it anyway",
                                     "systemctl disable --now "
@@ -332,7 +351,7 @@ public final class JoinGates {
                 : Steps.remove("If it is permanently lost", first.id()).on(Scope.HEALTHY_HOST);
         return fail(
                         others.describeUnhealthyVoters(),
-                        GateMessages.runOn(unhealthy, "etcd-agentctl diagnose"),
+                        GateMessages.runOn(unhealthy, "etcd-agentctl health"),
                         hostLostStep.onlyIf(Condition.HOST_LOST))
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
@@ -414,7 +433,7 @@ public final class JoinGates {
             return fail(
                     "This host cannot reach " + labels(loopbackMembers) + " at a loopback peer URL.",
                     "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
-                    GateMessages.runOn(loopbackMembers, "etcd-agentctl diagnose"));
+                    GateMessages.runOn(loopbackMembers, "etcd-agentctl health"));
         }
         if (local.name().equals(ConfiguredMember.DEFAULT_NAME)
                 && replaced.filter(member -> member.name().equals(ConfiguredMember.DEFAULT_NAME))

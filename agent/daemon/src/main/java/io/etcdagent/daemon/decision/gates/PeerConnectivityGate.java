@@ -52,7 +52,7 @@ public final class PeerConnectivityGate {
                 .flatMap(local -> cluster.findingsAbout(local).stream())
                 .filter(finding -> finding.isLocalPeerFailure() && !finding.isWarning(cluster))
                 .findFirst()
-                .map(finding -> fail(finding.describeWithSource(cluster), NextStep.diagnose()))
+                .map(finding -> fail(finding.describeWithSource(cluster), NextStep.findCause()))
                 .orElseGet(() -> pass("No new peer connection of this member has failed."))
                 .toView(GateId.PEER_CONNECTIVITY, false, overrides);
     }

@@ -8,12 +8,12 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
@@ -22,7 +22,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
@@ -86,15 +85,6 @@ public final class RebuildGates {
 
         private List<Peer> peers(Predicate<Peer> filter) {
             return peers.stream().filter(filter).toList();
-        }
-
-        /** Returns whether the local voter counts as running, but is still starting or was stopped by the rebuild. */
-        private boolean isLocalVoterNotReady() {
-            return local.aliveVoter()
-                    && observation
-                            .unit()
-                            .filter(unit -> unit.isAwaitingReadiness() || unit.isDown())
-                            .isPresent();
         }
     }
 
@@ -187,47 +177,60 @@ public final class RebuildGates {
         record Unreadable(String reason) implements WalState {}
     }
 
-    /**
-     * Passes if neither this cluster nor a rebuilt successor is serving, and the running voters cannot form a quorum.
-     */
+    /** Passes if neither this cluster nor a rebuilt successor is serving, and the other running voters cannot form a quorum. */
     private static GateResult noQuorum(RebuildContext context) {
         ClusterView cluster = context.observation().cluster();
-        if (cluster.clusterMismatch().isPresent()) {
-            return fail(cluster.clusterMismatch().get().describe());
-        }
         if (!context.otherClusters().isEmpty()) {
             return fail(
                     "The peers of this node serve another cluster: "
                             + OtherClusterDetector.describe(context.otherClusters()) + ".",
                     "To discard that cluster, first stop etcd on its hosts. If it is unrelated, remove them from ETCD_INITIAL_CLUSTER and restart etcd-agent.");
         }
+        long runningPeers = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.ALIVE)
+                .size();
+        return noQuorum(
+                cluster,
+                runningPeers,
+                context.local().aliveVoter() && mayServe(cluster, cluster.localMember()),
+                context.quorum());
+    }
+
+    /** Evaluates that gate for the host of a member, or for one without a member, on a health check alone. */
+    static GateView previewNoQuorum(ClusterView cluster, Optional<Member> source) {
+        List<Member> running = cluster.members().stream()
+                .flatMap(list -> list.voters().stream())
+                .filter(voter -> cluster.liveness(voter) == Liveness.ALIVE)
+                .toList();
+        boolean sourceRuns = source.filter(running::contains).isPresent();
+        int quorum = cluster.members().map(MemberList::quorum).orElse(1);
+        return noQuorum(cluster, running.size() - (sourceRuns ? 1 : 0), sourceRuns && mayServe(cluster, source), quorum)
+                .toView(GateId.NO_QUORUM);
+    }
+
+    /** Reads also fail on an overloaded cluster, whose members then still follow a leader. */
+    private static boolean mayServe(ClusterView cluster, Optional<Member> member) {
+        return cluster.quorum() == Quorum.UNKNOWN
+                || member.flatMap(entry -> cluster.observation(entry.id()))
+                        .filter(MemberObservation::isReady)
+                        .isPresent();
+    }
+
+    /** The rebuild stops the local etcd, so that counts only if it may be serving clients. */
+    private static GateResult noQuorum(ClusterView cluster, long runningPeers, boolean localVoterMayServe, int quorum) {
         if (cluster.quorum() == Quorum.SERVING) {
             return fail(
                     "The cluster has a quorum: linearizable reads succeed on " + labels(cluster.servingVoters()) + ".",
                     "To restore the whole cluster from a backup, first stop etcd on all hosts.");
         }
-        List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
-        long runningVoters = runningPeers.stream().filter(Peer::voter).count()
-                + (context.local().aliveVoter() ? 1 : 0);
-        if (runningVoters >= context.quorum()) {
-            String evidence = runningVoters + " voters are running, and the quorum is " + context.quorum()
-                    + ". They may be serving clients even though reads by this agent fail.";
-            // etcd reports readiness once it is part of a quorum, so a quorum that needs a starting member is unlikely
-            // to be serving. A peer that exits whenever the local member rejects it is running only after the stop.
-            if (runningVoters == context.quorum() && context.isLocalVoterNotReady()) {
-                return fail(
-                        evidence,
-                        new NextStep(
-                                        "To rebuild anyway, stop etcd",
-                                        context.manualCommands().stop())
-                                .onlyIf(Condition.QUORUM_LOST),
-                        Steps.rebuild("Then retry, with --backup if you used it", Optional.empty())
-                                .onlyIf(Condition.QUORUM_LOST));
-            }
-            return fail(evidence, "To rebuild anyway, first stop etcd on their hosts.");
+        long runningVoters = runningPeers + (localVoterMayServe ? 1 : 0);
+        if (runningVoters >= quorum) {
+            return fail(
+                    runningVoters + " voters are running, and the quorum is " + quorum
+                            + ". They may be serving clients even though reads by this agent fail.",
+                    "To rebuild anyway, first stop etcd on their hosts.");
         }
         return pass((cluster.quorum() == Quorum.LOST ? "The cluster has no quorum" : "This host reaches no quorum")
-                + " (voters: " + runningVoters + " running, " + context.quorum() + " required).");
+                + " (other voters: " + runningPeers + " running, " + quorum + " required).");
     }
 
     private static GateResult dataSource(DataSource source) {
@@ -315,7 +318,9 @@ public final class RebuildGates {
                     "systemctl start --no-block "
                             + ShellWords.quote(context.manualCommands().unit()))));
         }
-        List<Peer> newerPeers = context.peers(context::mayBeNewer);
+        // A log can be longer without more writes, after elections or a restore.
+        List<Peer> newerPeers = context.peers(peer -> context.mayBeNewer(peer)
+                && peer.revision().orElse(Long.MAX_VALUE) >= context.source().revision());
         if (!newerPeers.isEmpty()) {
             return gate.withRemedy("A rebuild may lose less on: " + join(newerPeers, Peer::host) + ".");
         }

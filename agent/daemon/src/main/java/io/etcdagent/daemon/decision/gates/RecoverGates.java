@@ -163,7 +163,7 @@ public final class RecoverGates {
     /** Passes if this node has exactly one entry in the member list, or if its entry was removed. */
     private static GateResult memberIdentified(Optional<ConfiguredMember> configuredMember, ClusterView cluster) {
         if (configuredMember.isEmpty() || configuredMember.get().peerUrls().isEmpty()) {
-            return fail("Cannot determine the name and peer URLs of the local etcd.", CHECK_CONFIG);
+            return unknownSettings();
         }
         ConfiguredMember local = configuredMember.get();
         if (cluster.members().isEmpty()) {
@@ -186,6 +186,10 @@ public final class RecoverGates {
                 + entry.id().hex() + " from a previous attempt. That entry would be reused or replaced.");
     }
 
+    static GateResult unknownSettings() {
+        return fail("Cannot determine the name and peer URLs of the local etcd.", CHECK_CONFIG);
+    }
+
     private static GateResult sameMember(RecoverContext context) {
         return context.entry()
                 .map(member -> RemovalGates.hasAddressOf(member, context.cluster()))
@@ -200,9 +204,13 @@ public final class RecoverGates {
         ClusterView cluster = context.cluster();
         String label = others.subject().map(Member::label).orElse("The local member");
         if (others.subject().filter(cluster::isServing).isPresent()) {
-            return fail(
-                    label + " is serving requests.",
-                    new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop").optional());
+            // Without a step of its own, the refusal gets the plan, which attends to the unhealthy members.
+            return StopGates.othersHealthy(others).passed()
+                    ? fail(
+                            label + " is serving requests.",
+                            new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop")
+                                    .optional())
+                    : fail(label + " is serving requests.");
         }
         Optional<MemberObservation> probe = others.subject().map(Member::id).flatMap(cluster::observation);
         if (probe.filter(MemberObservation::rejectsAgent).isPresent()) {

@@ -6,9 +6,9 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.CHECK_CONFIG;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -40,7 +40,7 @@ public final class RemovalGates {
             hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.unit()))),
             soft(GateId.HOST_LOST, context -> context.evaluate(RemovalGates::hostLost)),
             hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluate(RemovalGates::remainingQuorum)),
-            hard(GateId.NO_ALARM, context -> context.evaluate(RemovalGates::acceptsWrites)),
+            hard(GateId.NO_ALARM, context -> context.evaluate(others -> acceptsWrites(others.cluster()))),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())));
 
@@ -176,8 +176,8 @@ public final class RemovalGates {
      * Passes unless a NOSPACE alarm blocks the restart lock. Clearing the alarm requires all members to be healthy, so
      * a dead member must first be removed without the lock.
      */
-    private static GateResult acceptsWrites(OtherMembers others) {
-        if (others.cluster().alarms().stream().noneMatch(Alarm::isNoSpace)) {
+    static GateResult acceptsWrites(ClusterView cluster) {
+        if (cluster.alarms().stream().noneMatch(Alarm::isNoSpace)) {
             return pass("No NOSPACE alarm is active.");
         }
         return fail("The NOSPACE alarm prevents the agent from taking the restart lock.");
@@ -230,7 +230,7 @@ public final class RemovalGates {
         ClusterView cluster = observation.cluster();
         HostIdentity identity = HostIdentity.find(cluster, configured, dataOwner);
         if (identity.original().isPresent()) {
-            return GateView.fail(GateId.SAME_MEMBER, identity.describeCopy().orElseThrow(), NextStep.diagnose());
+            return GateView.fail(GateId.SAME_MEMBER, identity.describeCopy().orElseThrow(), NextStep.findCause());
         }
         Optional<MemberId> entryWithLocalUrl = cluster.members().stream()
                 .flatMap(list -> list.members().stream())

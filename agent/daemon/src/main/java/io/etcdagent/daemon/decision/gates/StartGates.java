@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
+import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -106,7 +107,7 @@ public final class StartGates {
         }
         // NOSPACE is cluster-wide and unrelated to this start. Waiting for it to clear would deadlock, because the
         // alarm cannot be cleared while a member is down for maintenance.
-        results.add(toView(GateId.NO_ALARM, StopGates.noAlarm(cluster, Set.of("NOSPACE"))));
+        results.add(toView(GateId.NO_ALARM, StopGates.noAlarm(cluster, Set.of(Alarm.Type.NOSPACE))));
         results.add(toView(GateId.SETTLED, settled(Gate.failed(results))));
         return Gate.pruneCauses(results);
     }
@@ -247,8 +248,8 @@ public final class StartGates {
         return fail(
                 "The members have changed from " + toHex(expectation.members()) + " to " + toHex(currentMembers)
                         + ". Unless this was intended, the cluster has split.",
-                NextStep.diagnose(),
-                NextStep.run("etcd-agentctl diagnose").on(NextStep.Scope.OTHER_HOSTS));
+                NextStep.findCause(),
+                NextStep.run("etcd-agentctl health").on(NextStep.Scope.OTHER_HOSTS));
     }
 
     private static List<String> toHex(Set<MemberId> members) {
@@ -262,7 +263,7 @@ public final class StartGates {
     private GateResult dataNotBehind(ClusterView cluster) {
         String rollback = cluster.rolledBackMembers().get(memberId);
         if (rollback != null) {
-            return fail(rollback + ".", NextStep.diagnose());
+            return fail(rollback + ".", NextStep.findCause());
         }
         Optional<MemberStatus> status = cluster.status(memberId);
         if (status.isEmpty()) {
@@ -271,7 +272,7 @@ public final class StartGates {
         long appliedIndex = status.get().raftAppliedIndex();
         String evidence = "The applied index is " + appliedIndex + "; the commit index before the stop was "
                 + expectation.commitIndex() + ".";
-        return appliedIndex >= expectation.commitIndex() ? pass(evidence) : fail(evidence, NextStep.diagnose());
+        return appliedIndex >= expectation.commitIndex() ? pass(evidence) : fail(evidence, NextStep.findCause());
     }
 
     /** Passes once all other gates have passed without interruption for the settle time. */

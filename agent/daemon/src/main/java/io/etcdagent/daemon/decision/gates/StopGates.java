@@ -14,6 +14,7 @@ import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 import static io.etcdagent.daemon.observation.cluster.ClusterView.MAX_LAG;
 
+import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
@@ -245,7 +246,7 @@ public final class StopGates {
      *
      * @param toleratedKinds the kinds of alarms to ignore
      */
-    static GateResult noAlarm(ClusterView cluster, Set<String> toleratedKinds) {
+    static GateResult noAlarm(ClusterView cluster, Set<Alarm.Type> toleratedKinds) {
         if (cluster.alarmsFailure().isPresent()) {
             return fail("Cannot read the alarms: " + cluster.alarmsFailure().get() + ".")
                     .withCause(GateId.CLUSTER_REACHABLE);
@@ -254,7 +255,8 @@ public final class StopGates {
             return pass("No alarm is active.");
         }
         String alarms = join(cluster.alarms(), alarm -> alarm.kind() + " on " + cluster.label(alarm.member()));
-        return cluster.alarms().stream().allMatch(alarm -> toleratedKinds.contains(alarm.kind()))
+        return cluster.alarms().stream()
+                        .allMatch(alarm -> toleratedKinds.stream().anyMatch(alarm::is))
                 ? pass("Active alarms that do not affect this member: " + alarms + ".")
                 : fail("Active alarms: " + alarms + ".");
     }

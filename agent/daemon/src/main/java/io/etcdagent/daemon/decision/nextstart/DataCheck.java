@@ -166,7 +166,7 @@ final class DataCheck {
                 List.of(
                         new NextStep(
                                 "To mount it and check again",
-                                stop + "mount " + ShellWords.quote(mountPoint) + " && etcd-agentctl diagnose"),
+                                stop + "mount " + ShellWords.quote(mountPoint) + " && etcd-agentctl health"),
                         volumes.forgetStep()));
     }
 
@@ -185,7 +185,7 @@ final class DataCheck {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
                 "The directory " + data.inhibitorPath() + " prevents etcd from starting. " + reason,
-                List.of(NextStep.diagnose()));
+                List.of(NextStep.findCause()));
     }
 
     /**

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.decision.nextstart;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.UrlHost;
@@ -430,6 +430,10 @@ public final class HostPreflight implements Preflight {
                 .filter(stored -> cluster.successor().isEmpty())
                 // A new cluster reports 3.0 until its members have agreed on a version.
                 .filter(stored -> stored.minor() > 0)
+                // The cluster version is never above that of a running member, so such data is from before a restore.
+                .filter(stored -> oldestRunningVersion(cluster)
+                        .filter(oldest -> oldest.minor() < stored.minor())
+                        .isEmpty())
                 .or(() -> oldestRunningVersion(cluster));
     }
 

@@ -90,7 +90,7 @@ public final class PendingRestartCheck {
         try {
             UnitState state = currentState.isPresent() ? currentState.get() : unit.state();
             if (state.mainPid() == 0 || state.invocationId().isEmpty()) {
-                return PendingRestart.unknown(Notice.of("etcd is not running.").withNext(NextStep.diagnose()));
+                return PendingRestart.unknown(Notice.of("etcd is not running.").withNext(NextStep.findCause()));
             }
             return compare(state.invocationId().get(), processReader.read(state.mainPid()), nextStartReader.read());
         } catch (UnitException e) {

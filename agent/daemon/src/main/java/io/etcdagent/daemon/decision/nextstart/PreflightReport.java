@@ -2,6 +2,7 @@ package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.protocol.HealthReport.CheckView;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -17,7 +18,7 @@ import java.util.stream.Collectors;
 public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSettings> peerSettings) {
 
     /** The ID of the health check that shows a report. */
-    public static final String CHECK_ID = "preflight";
+    public static final String CHECK_ID = CheckView.PREFLIGHT;
 
     public static final PreflightReport PASSED = new PreflightReport(List.of());
 

@@ -51,7 +51,7 @@ public final class RollbackCheck {
                 : Optional.of(new PreflightFinding(
                         Kind.MEMBER_ROLLED_BACK,
                         "This member's data was rolled back. Without a quorum, it could help to elect a leader that lacks acknowledged writes.",
-                        List.of(NextStep.diagnose())));
+                        List.of(NextStep.findCause())));
     }
 
     /**
@@ -88,7 +88,7 @@ public final class RollbackCheck {
             notes = List.of(new PreflightFinding(
                     Kind.NOT_CHECKED,
                     "Cannot compare etcd's WAL with its high-water mark: " + e.getMessage() + ".",
-                    List.of(NextStep.diagnose())));
+                    List.of(NextStep.findCause())));
         }
         return switch (Rollback.judge(member, end, marks).verdict()) {
             case NO -> List.of();

@@ -13,6 +13,12 @@ import java.util.stream.Collectors;
  */
 public record Alarm(MemberId member, String kind) {
 
+    /** The alarms that etcd acts on. A client can raise others. */
+    public enum Type {
+        NOSPACE,
+        CORRUPT
+    }
+
     /** The names of etcd's {@code AlarmType} values, by number. jetcd's generated enum lacks {@code CORRUPT}. */
     private static final List<String> KINDS = List.of("NONE", "NOSPACE", "CORRUPT");
 
@@ -63,7 +69,11 @@ public record Alarm(MemberId member, String kind) {
         return KINDS.contains(kind) ? KINDS.indexOf(kind) : Integer.parseInt(kind);
     }
 
+    public boolean is(Type type) {
+        return kind.equals(type.name());
+    }
+
     public boolean isNoSpace() {
-        return kind.equals("NOSPACE");
+        return is(Type.NOSPACE);
     }
 }

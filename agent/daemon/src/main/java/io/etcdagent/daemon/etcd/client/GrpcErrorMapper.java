@@ -217,6 +217,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         if (lowerCaseMessage.contains("connection refused")) {
             return Optional.of("connection refused");
         }
+        if (lowerCaseMessage.startsWith("handshake timed out")) {
+            return Optional.of("the TLS handshake timed out");
+        }
         if (lowerCaseMessage.contains("connection timed out")) {
             return Optional.of("connection timed out");
         }
@@ -235,6 +238,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         if (closedByPeer) {
             return "connection closed: etcd stopped or does not serve " + endpoint.getScheme();
         }
-        return errorText.isEmpty() ? status.getCode().name() : errorText;
+        // gRPC appends Netty's pipeline, which means nothing to an operator.
+        return errorText.isEmpty()
+                ? status.getCode().name()
+                : errorText.replaceAll("\\s*Channel Pipeline: \\[[^]]*]", "");
     }
 }

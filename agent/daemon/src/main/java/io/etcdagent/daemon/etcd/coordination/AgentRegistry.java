@@ -59,6 +59,8 @@ public final class AgentRegistry implements AutoCloseable {
     private @Nullable AgentView registeredEntry;
     private Deadline nextRenewal;
 
+    private volatile Deadline leaseWantedUntil;
+
     /**
      * Creates a registry.
      *
@@ -72,6 +74,7 @@ public final class AgentRegistry implements AutoCloseable {
         this.localEntry = localEntry;
         this.time = time;
         this.nextRenewal = time.after(Duration.ZERO);
+        this.leaseWantedUntil = nextRenewal;
         this.loop = new Loop("registry", this::poll, time);
     }
 
@@ -91,6 +94,12 @@ public final class AgentRegistry implements AutoCloseable {
         return Optional.ofNullable(lease);
     }
 
+    /** Like {@link #lease}, but has the agent hold a lease for a while even if its member is not listed. */
+    public Optional<LeaseId> requestLease() {
+        leaseWantedUntil = time.after(LEASE_TTL);
+        return lease();
+    }
+
     /** Returns the time since the last poll started. */
     public Duration timeSinceProgress() {
         return loop.timeSinceProgress();
@@ -99,6 +108,7 @@ public final class AgentRegistry implements AutoCloseable {
     private Duration poll() {
         Optional<AgentView> entry = localEntry.get();
         if (entry.isEmpty()) {
+            holdLeaseIfWanted();
             return STARTUP_POLL_INTERVAL;
         }
         if (registeredEntry != null
@@ -111,13 +121,35 @@ public final class AgentRegistry implements AutoCloseable {
         return POLL_INTERVAL;
     }
 
+    private void holdLeaseIfWanted() {
+        if (leaseWantedUntil.isExpired()) {
+            return;
+        }
+        if (registeredEntry != null) {
+            unregister();
+        }
+        if (lease == null || nextRenewal.isExpired()) {
+            try {
+                renewOrGrantLease();
+                nextRenewal = time.after(RENEW_INTERVAL);
+            } catch (EtcdException e) {
+                errorLog.info("Cannot get a lease from etcd: {}", e.getMessage());
+            }
+        }
+    }
+
+    private LeaseId renewOrGrantLease() throws EtcdException {
+        LeaseId leaseId = lease;
+        if (leaseId == null || !renewLease(leaseId)) {
+            leaseId = etcd.call(callTimeout, (member, timeout) -> member.grantLease(LEASE_TTL, timeout));
+            lease = leaseId;
+        }
+        return leaseId;
+    }
+
     private void register(AgentView entry) {
         try {
-            LeaseId leaseId = lease;
-            if (leaseId == null || !renewLease(leaseId)) {
-                leaseId = etcd.call(callTimeout, (member, timeout) -> member.grantLease(LEASE_TTL, timeout));
-                lease = leaseId;
-            }
+            LeaseId leaseId = renewOrGrantLease();
             String key = keys.agent(MemberId.parse(entry.memberId()));
             // The entry may have been deleted. Write it only if necessary, because etcd rejects puts during a NOSPACE
             // alarm.

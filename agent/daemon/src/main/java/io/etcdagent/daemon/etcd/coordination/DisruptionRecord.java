@@ -6,6 +6,7 @@ import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.KeyValue;
+import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.Transaction;
@@ -60,6 +61,10 @@ public final class DisruptionRecord {
         /** Returns whether this is a defragmentation, which never stops etcd. */
         public boolean isDefragmentation() {
             return kind == OperationKind.DEFRAGMENT;
+        }
+
+        public boolean isFor(Member member) {
+            return memberId.equals(member.id().hex());
         }
 
         /** Returns a one-line description that names the member, the operation and the requester. */

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import java.net.URI;
 import java.nio.file.Path;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -201,10 +202,34 @@ public record LocalMember(
     public List<URI> guessPeerClientUrls(URI localClientUrl) {
         return initialPeerUrls().stream()
                 .filter(url -> !peerUrls().contains(url))
-                .map(url -> URI.create(localClientUrl.getScheme() + "://"
-                        + url.getRawAuthority().replaceFirst(":\\d+$", "") + ":" + UrlHost.port(localClientUrl)))
+                .map(url -> guessClientUrl(url, localClientUrl))
                 .distinct()
                 .toList();
+    }
+
+    /** Guesses a member's client URL from its peer host and the scheme and port of the local client URL. */
+    public static URI guessClientUrl(URI peerUrl, URI localClientUrl) {
+        return URI.create(localClientUrl.getScheme() + "://"
+                + peerUrl.getRawAuthority().replaceFirst(":\\d+$", "") + ":" + UrlHost.port(localClientUrl));
+    }
+
+    /** Returns the names of the other members in initial-cluster by peer URL, in the order of the setting. */
+    public Map<URI, String> initialPeers() {
+        Map<URI, String> peers = new LinkedHashMap<>();
+        initialPeerUrls().stream()
+                .filter(url -> !peerUrls().contains(url))
+                .forEach(url -> peers.put(url, nameOfInitialMember(url)));
+        return peers;
+    }
+
+    /** Returns the name that initial-cluster has for a peer URL, or else the URL's host. */
+    public String nameOfInitialMember(URI peerUrl) {
+        return settings.get("initial-cluster").stream()
+                .flatMap(setting -> Stream.of(setting.value().split(",")))
+                .filter(entry -> entry.endsWith("=" + peerUrl))
+                .map(entry -> entry.substring(0, entry.indexOf('=')))
+                .findFirst()
+                .orElse(UrlHost.of(peerUrl));
     }
 
     /** Returns the database quota, or empty if it is disabled or the setting is malformed. */

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.Keys;
@@ -109,15 +110,16 @@ public final class ClusterAccess {
      * next health check has completed.
      */
     public void switchTo(Optional<PersistedMembers> members) {
-        requestSwitch(members);
+        probe.reset(members);
+        sharedState.reconnect();
         health.refreshOrUnknown();
         // Until that check, the watch could still connect to a previous cluster that is live.
         sharedState.reconnect();
     }
 
     /** Like {@link #switchTo}, for the health check itself, which cannot wait for the next one. */
-    public void requestSwitch(Optional<PersistedMembers> members) {
-        probe.reset(members);
+    public void requestSwitch(MemberList members, Optional<MemberId> localId) {
+        probe.reset(Optional.of(PersistedMembers.of(members, localId, time.now())));
         sharedState.reconnect();
     }
 

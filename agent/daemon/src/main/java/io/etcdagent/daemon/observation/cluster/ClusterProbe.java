@@ -30,6 +30,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutionException;
@@ -65,28 +66,20 @@ public final class ClusterProbe {
     /** Connect timeout for probing the ports of an unresponsive member. */
     private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
 
+    /** The least age of a list that this agent has never seen confirmed. Nobody installs it in the first minute of an outage. */
+    private static final Duration STORED_LIST_AGE = Duration.ofMinutes(1);
+
     /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
 
-    /**
-     * The fallback source of the member list when the agent has never reached the local member, for example because it
-     * was installed after the member failed, or when that member is a learner, which serves no list. etcd's configuration has only the peer URLs of the other members, so their
-     * client URLs are guessed from the local client port. A member list is accepted only if it contains one of the
-     * configured peer URLs.
-     *
-     * @param peerUrls the configured peer URLs of all members
-     * @param clientUrls the guessed client URLs of the other members
-     */
-    public record BootstrapPeers(List<URI> peerUrls, List<URI> clientUrls) {
+    /** The members according to etcd's data, and the one that the data belongs to. */
+    public record StoredCluster(MemberList members, MemberId owner) {}
 
-        public static final BootstrapPeers NONE = new BootstrapPeers(List.of(), List.of());
+    /** The last resort of an agent that has never reached its cluster, as after an installation during an outage. */
+    public interface Bootstrap {
 
-        /** Returns whether the list contains a remote member whose peer URL is in the configuration. */
-        private boolean matches(MemberList list, ConfiguredMember local) {
-            return list.members().stream()
-                    .filter(member -> !local.sharesPeerUrl(member))
-                    .anyMatch(member -> member.peerUrls().stream().anyMatch(peerUrls::contains));
-        }
+        /** Reads etcd's data, and may block. Missing client URLs are guessed from the local endpoint. */
+        Optional<StoredCluster> read(LocalMember settings, URI localEndpoint);
     }
 
     /**
@@ -172,7 +165,7 @@ public final class ClusterProbe {
     private final ExecutorService executor;
     private final Time time;
     private final Function<ClusterId, DataLoss> dataLoss;
-    private final Supplier<BootstrapPeers> bootstrapPeers;
+    private final Bootstrap bootstrap;
 
     /** Must not change during a probe, because responses are looked up by endpoint. */
     private URI localEndpoint;
@@ -198,7 +191,7 @@ public final class ClusterProbe {
             ExecutorService executor,
             Time time,
             Function<ClusterId, DataLoss> dataLoss,
-            Supplier<BootstrapPeers> bootstrapPeers) {
+            Bootstrap bootstrap) {
         this.connections = connections;
         this.localEndpointSource = localEndpointSource;
         this.localEndpoint = localEndpointSource.get();
@@ -208,7 +201,7 @@ public final class ClusterProbe {
         this.executor = executor;
         this.time = time;
         this.dataLoss = dataLoss;
-        this.bootstrapPeers = bootstrapPeers;
+        this.bootstrap = bootstrap;
     }
 
     /**
@@ -302,6 +295,7 @@ public final class ClusterProbe {
                 return Optional.empty();
             }
         }
+        previous.members().ifPresent(cache::updateList);
         return Optional.of(previous.toBuilder()
                 .observations(refreshed)
                 .observedAtNanos(time.nanos())
@@ -324,8 +318,7 @@ public final class ClusterProbe {
                 Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())),
                 responses,
                 deadline);
-        Optional<ClusterMismatch> mismatch =
-                localTarget.findResponse(responses).status().flatMap(this::detectMismatch);
+        Optional<ClusterMismatch> mismatch = detectMismatch(localTarget.findResponse(responses));
         if (mismatch.isPresent()) {
             // Discard the response, because it describes a different cluster.
             String reason = "member " + mismatch.get().member().hex() + " of another cluster ("
@@ -337,7 +330,11 @@ public final class ClusterProbe {
 
         queryReplacements(responses, deadline);
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
-        Optional<MemberList> list = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
+        Optional<MemberList> reportedList = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
+        Optional<MemberList> list = reportedList.isPresent() ? reportedList : readStoredMembers(responses);
+        if (reportedList.isEmpty()) {
+            deadline = time.after(PROBE_TIMEOUT);
+        }
         List<Member> candidates = list.isPresent() ? findCandidates(list.get(), cache.claimedId()) : List.of();
         Set<MemberId> foreignAddresses = findForeignAddresses(candidates);
         cache.updateCopy(cache.claimedId().filter(foreignAddresses::contains).isPresent()
@@ -346,17 +343,18 @@ public final class ClusterProbe {
         queryAll(cache.clusterId(), remoteTargets(list), responses, deadline);
 
         boolean confirmed = list.isPresent() && isConfirmed(list.get(), responses.values());
-        if (list.isPresent() && (confirmed || cache.list().isEmpty())) {
+        if (confirmed || (reportedList.isPresent() && cache.list().isEmpty())) {
             cache.updateList(list.get());
         }
         List<MemberObservation> observations = new ArrayList<>();
         for (Member member : list.map(MemberList::members).orElse(List.of())) {
             observations.add(targetFor(member).findResponse(responses).toObservation(member));
         }
-        observations.stream()
-                .filter(observation -> observation.isHealthy() && observation.isLeader())
-                .toList()
-                .forEach(leader -> rejectDivergedFollowers(leader, observations, deadline));
+        for (MemberObservation observation : List.copyOf(observations)) {
+            if (observation.isHealthy() && observation.isLeader()) {
+                rejectDivergedFollowers(observation, observations, deadline);
+            }
+        }
         AlarmsResult alarms = list.isPresent()
                 ? readAlarms(observations, forDecision, deadline)
                 : new AlarmsResult(List.of(), localResponse.statusFailure());
@@ -366,7 +364,9 @@ public final class ClusterProbe {
         }
         ClusterView view = ClusterView.builder()
                 .members(list)
-                .listAge(confirmed ? Duration.ZERO : cache.listAge())
+                .listAge(confirmed ? Duration.ZERO : cache.list().isPresent() ? cache.listAge() : STORED_LIST_AGE)
+                .listAgeAtStart(confirmed ? Duration.ZERO : cache.listAgeAtStart())
+                .missingInitialPeers(list.isPresent() ? List.of() : findMissingInitialPeers(time.after(CALL_TIMEOUT)))
                 .localId(cache.localId())
                 .originalId(cache.originalId())
                 .foreignAddresses(Set.copyOf(foreignAddresses))
@@ -623,28 +623,34 @@ public final class ClusterProbe {
         });
     }
 
-    /** Fetches the member list from the bootstrap peers, and derives the local member ID from it. */
+    /**
+     * Fetches the member list from the peers in initial-cluster, and derives the local member ID from it. That serves an agent
+     * that has never reached the local member, or whose member is a learner, which serves no list. The setting has only peer
+     * URLs, so the client URLs are guessed. A list is accepted only if it has one of those peer URLs.
+     */
     private Optional<MemberList> queryBootstrapPeers(Deadline deadline) throws InterruptedException {
-        Optional<ConfiguredMember> configured = configuredMember();
-        if (configured.isEmpty()) {
+        LocalMember local = settings.get().orElse(null);
+        if (local == null) {
             return Optional.empty();
         }
+        ConfiguredMember configured = ConfiguredMember.of(local, Optional.empty());
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         queryAll(
                 cache.clusterId(),
-                bootstrapPeers.get().clientUrls().stream().map(ProbeTarget::anyMemberAt),
+                local.guessPeerClientUrls(localEndpoint).stream().map(ProbeTarget::anyMemberAt),
                 responses,
                 deadline);
         Optional<MemberList> confirmedList = responses.values().stream()
                 .map(ProbeResponse::confirmedList)
                 .flatMap(Optional::stream)
-                .filter(list -> bootstrapPeers.get().matches(list, configured.get()))
+                .filter(list -> list.members().stream()
+                        .flatMap(member -> member.peerUrls().stream())
+                        .anyMatch(local.initialPeers()::containsKey))
                 .findFirst();
         confirmedList.ifPresent(list -> {
             cache.updateList(list);
             // Nothing has responded here, so the settings have to stand in for that.
             configured
-                    .get()
                     .findIn(list)
                     .entry()
                     .filter(Member::isStarted)
@@ -654,11 +660,86 @@ public final class ClusterProbe {
         return confirmedList;
     }
 
-    private Optional<ClusterMismatch> detectMismatch(MemberStatus status) {
-        return cache.clusterId()
-                .filter(expectedId -> !expectedId.equals(status.clusterId()))
-                .map(expectedId ->
-                        new ClusterMismatch(expectedId, status.memberId(), status.clusterId(), cache.file()));
+    private Optional<ClusterMismatch> detectMismatch(ProbeResponse response) {
+        MemberStatus status = response.status().orElse(null);
+        if (status == null
+                || cache.clusterId()
+                        .filter(id -> !id.equals(status.clusterId()))
+                        .isEmpty()) {
+            return Optional.empty();
+        }
+        List<URI> listedUrls = response.list()
+                .flatMap(list -> list.find(status.memberId()))
+                .filter(entry -> configuredMember()
+                        .filter(local -> !local.sharesPeerUrl(entry))
+                        .isPresent())
+                .map(Member::peerUrls)
+                .orElse(List.of());
+        return Optional.of(new ClusterMismatch(
+                cache.clusterId().orElseThrow(), status.memberId(), status.clusterId(), cache.file(), listedUrls));
+    }
+
+    /**
+     * Returns the members in etcd's data, or the list that one of them confirms. The stored list is never cached, because the
+     * data may be replaced before the agent has seen any cluster. It is not used if a majority runs and none of it responds,
+     * which more likely means that the client URLs were guessed from a wrong endpoint.
+     */
+    private Optional<MemberList> readStoredMembers(Map<ProbeTarget, ProbeResponse> responses)
+            throws InterruptedException {
+        LocalMember local = settings.get().orElse(null);
+        if (local == null) {
+            return Optional.empty();
+        }
+        URI endpoint = localEndpoint;
+        List<Callable<Optional<StoredCluster>>> read = List.of(() -> bootstrap.read(local, endpoint));
+        Optional<StoredCluster> stored;
+        try {
+            stored = executor.invokeAll(read, CALL_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+                    .get(0)
+                    .get();
+        } catch (ExecutionException | CancellationException e) {
+            log.debug("Cannot read the members from etcd's data", e);
+            return Optional.empty();
+        }
+        if (stored.isEmpty()) {
+            return Optional.empty();
+        }
+        MemberList list = stored.get().members();
+        queryAll(
+                Optional.of(list.clusterId()),
+                remoteTargets(Optional.of(list.without(stored.get().owner()))),
+                responses,
+                time.after(CALL_TIMEOUT));
+        boolean silent = responses.values().stream()
+                .allMatch(response -> response.status().isEmpty());
+        if (silent
+                && list.voters().stream()
+                                .filter(voter ->
+                                        probeLiveness(voter.peerUrls(), time.after(PORT_TIMEOUT)) == Liveness.ALIVE)
+                                .count()
+                        >= list.quorum()) {
+            return Optional.empty();
+        }
+        cache.updateLocalId(stored.get().owner());
+        return responses.values().stream()
+                .flatMap(response -> response.confirmedList().stream())
+                .findFirst()
+                .or(() -> Optional.of(list));
+    }
+
+    /** See {@link ClusterView#missingInitialPeers}. */
+    private List<String> findMissingInitialPeers(Deadline deadline) {
+        Map<String, List<URI>> peers = new TreeMap<>();
+        settings.get()
+                .map(LocalMember::initialPeers)
+                .orElse(Map.of())
+                .forEach((url, name) ->
+                        peers.computeIfAbsent(name, key -> new ArrayList<>()).add(url));
+        List<String> missing = peers.entrySet().stream()
+                .filter(peer -> probeLiveness(peer.getValue(), deadline) != Liveness.ALIVE)
+                .map(Map.Entry::getKey)
+                .toList();
+        return 2 * missing.size() > peers.size() ? missing : List.of();
     }
 
     /** Queries, in parallel, the targets that are not in {@code responses} yet. */

@@ -28,6 +28,7 @@ import java.util.stream.Stream;
  * @param members the latest known member list, which always belongs to the cached cluster if a cluster is cached
  * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
  *     members have reported the same leader and term since the confirmation
+ * @param listAgeAtStart the part of {@code listAge} that had passed when the agent started
  * @param localId the member that last responded at the local endpoint, unless it belongs to a different cluster or has
  *     since been found on another host. {@link HostIdentity} also considers etcd's settings and data
  * @param originalId the member that would be {@code localId}, had it not been found on another host
@@ -41,10 +42,13 @@ import java.util.stream.Stream;
  * @param otherClusters other clusters that are live at the addresses of current or former members
  * @param findings what this and the other agents have found wrong with the members, most severe first
  * @param absences the members whose host may be permanently lost, with the time since they were last known to be alive
+ * @param missingInitialPeers without a member list, the names in initial-cluster whose peer port is not open, provided
+ *     that the others are no quorum
  */
 public record ClusterView(
         Optional<MemberList> members,
         Duration listAge,
+        Duration listAgeAtStart,
         Optional<MemberId> localId,
         Optional<MemberId> originalId,
         Set<MemberId> foreignAddresses,
@@ -57,7 +61,8 @@ public record ClusterView(
         Marks marks,
         List<OtherCluster> otherClusters,
         List<Finding> findings,
-        Map<MemberId, Duration> absences) {
+        Map<MemberId, Duration> absences,
+        List<String> missingInitialPeers) {
 
     /**
      * The maximum lag of a member that has caught up, in Raft entries. Statuses are read milliseconds apart and a busy
@@ -80,6 +85,7 @@ public record ClusterView(
         return builder()
                 .members(members)
                 .listAge(listAge)
+                .listAgeAtStart(listAgeAtStart)
                 .localId(localId)
                 .originalId(originalId)
                 .foreignAddresses(foreignAddresses)
@@ -92,7 +98,8 @@ public record ClusterView(
                 .marks(marks)
                 .otherClusters(otherClusters)
                 .findings(findings)
-                .absences(absences);
+                .absences(absences)
+                .missingInitialPeers(missingInitialPeers);
     }
 
     /**
@@ -219,13 +226,23 @@ public record ClusterView(
      * the endpoint is misconfigured. The agent never treats that member as the local member.
      *
      * @param cacheFile the file that records the expected cluster
+     * @param peerUrls the peer URLs of that member in its own list, if they differ from the configured ones
      */
-    public record ClusterMismatch(ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile) {
+    public record ClusterMismatch(
+            ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile, List<URI> peerUrls) {
+
+        public ClusterMismatch(ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile) {
+            this(expectedCluster, member, actualCluster, cacheFile, List.of());
+        }
 
         public String describe() {
             return "The local endpoint is served by member " + member.hex() + " of cluster " + actualCluster.hex()
                     + ", but this agent belongs to cluster " + expectedCluster.hex() + " (recorded in " + cacheFile
-                    + ").";
+                    + ")."
+                    + (peerUrls.isEmpty()
+                            ? ""
+                            : " That cluster lists it with the peer URL " + peerUrls.get(0)
+                                    + ", which is not in etcd's settings.");
         }
     }
 
@@ -350,7 +367,9 @@ public record ClusterView(
     private boolean isLocalFault(Finding finding) {
         boolean suspected = localId.filter(finding.suspects(this)::contains).isPresent();
         return switch (finding.symptom()) {
-            case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT, SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected;
+            case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT -> suspected;
+            // No amount of resources makes up for members that are down.
+            case SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected && quorum() != Quorum.LOST;
             // A single peer may just have moved, in which case it connects to this member instead.
             case REFUSED -> suspected && finding.isOutboundFailure();
             default ->
@@ -481,6 +500,11 @@ public record ClusterView(
         return observations.stream().anyMatch(MemberObservation::rejectsAgent) ? Quorum.UNKNOWN : Quorum.UNREACHABLE;
     }
 
+    /** Returns how long this agent has seen no quorum. The cluster may have served while the agent was down. */
+    public Duration outage() {
+        return listAge.minus(listAgeAtStart);
+    }
+
     boolean isFullyHealthy() {
         return members.isPresent()
                 && !isListUnconfirmed()
@@ -537,7 +561,7 @@ public record ClusterView(
     /** Returns a sentence about the member's absence, or empty if it is not absent. */
     public Optional<String> describeAbsence(Member member) {
         return Optional.ofNullable(absences.get(member.id()))
-                .map(duration -> member.label() + " has not responded for at least " + Finding.format(duration) + ".");
+                .map(duration -> name(member) + " has not responded for at least " + Finding.format(duration) + ".");
     }
 
     public FailureTolerance failureTolerance() {
@@ -600,6 +624,14 @@ public record ClusterView(
         return observation(id).flatMap(MemberObservation::status);
     }
 
+    /** Returns the member's name, with its ID only if the name does not identify it. */
+    public String name(Member member) {
+        boolean unique = member.isStarted()
+                && members.filter(list -> list.findByNameOrId(member.name()).size() > 1)
+                        .isEmpty();
+        return unique ? member.name() : member.label();
+    }
+
     /** Returns the member's name and ID, or just the ID if it is not on the member list. */
     public String label(MemberId id) {
         return find(id).map(Member::label).orElse(id.hex());
@@ -651,7 +683,10 @@ public record ClusterView(
      * Returns why the member is not {@link #isServing serving}, as a sentence that names it and has no final period.
      */
     public Optional<String> unavailableReason(Member member) {
-        String label = member.label();
+        return unavailableReason(member, member.label());
+    }
+
+    Optional<String> unavailableReason(Member member, String label) {
         if (!member.isStarted()) {
             return Optional.of(label + " was added but has not joined yet");
         }
@@ -684,6 +719,7 @@ public record ClusterView(
 
         private Optional<MemberList> members = Optional.empty();
         private Duration listAge = Duration.ZERO;
+        private Duration listAgeAtStart = Duration.ZERO;
         private Optional<MemberId> localId = Optional.empty();
         private Optional<MemberId> originalId = Optional.empty();
         private Set<MemberId> foreignAddresses = Set.of();
@@ -698,6 +734,8 @@ public record ClusterView(
         private List<Finding> findings = List.of();
         private Map<MemberId, Duration> absences = Map.of();
 
+        private List<String> missingInitialPeers = List.of();
+
         private Builder() {}
 
         public Builder members(Optional<MemberList> members) {
@@ -707,6 +745,11 @@ public record ClusterView(
 
         public Builder listAge(Duration listAge) {
             this.listAge = listAge;
+            return this;
+        }
+
+        public Builder listAgeAtStart(Duration listAgeAtStart) {
+            this.listAgeAtStart = listAgeAtStart;
             return this;
         }
 
@@ -778,6 +821,11 @@ public record ClusterView(
             return this;
         }
 
+        public Builder missingInitialPeers(List<String> missingInitialPeers) {
+            this.missingInitialPeers = missingInitialPeers;
+            return this;
+        }
+
         private List<Finding> allFindings() {
             List<Finding> clientFailures = Finding.merge(observations.stream()
                     .flatMap(observation -> observation.tlsFailure().stream()
@@ -799,6 +847,7 @@ public record ClusterView(
             return new ClusterView(
                     members,
                     listAge,
+                    listAgeAtStart,
                     localId,
                     originalId,
                     foreignAddresses,
@@ -811,7 +860,8 @@ public record ClusterView(
                     marks,
                     otherClusters,
                     allFindings(),
-                    absences);
+                    absences,
+                    missingInitialPeers);
         }
     }
 }

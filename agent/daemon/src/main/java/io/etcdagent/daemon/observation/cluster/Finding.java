@@ -40,8 +40,14 @@ public record Finding(
      *
      * @param age the time since the member's agent published it; empty if this agent has made the finding
      * @param clientPort whether it is about this agent's own connections as a client
+     * @param host the name that the reporting host has given itself, for a member that has none on the member list
      */
-    public record Source(Optional<Duration> age, boolean clientPort) {
+    public record Source(Optional<Duration> age, boolean clientPort, Optional<String> host) {
+
+        public Source(Optional<Duration> age, boolean clientPort) {
+            this(age, clientPort, Optional.empty());
+        }
+
         public static final Source LOCAL = new Source(Optional.empty(), false);
         static final Source CLIENT = new Source(Optional.empty(), true);
     }
@@ -104,7 +110,7 @@ public record Finding(
     }
 
     public DiagnosisId id() {
-        return symptom == Symptom.DOWN
+        return symptom == Symptom.DOWN || symptom == Symptom.UNLISTED
                 ? WireEnum.find(DiagnosisId.values(), detail).orElse(symptom.diagnosis())
                 : symptom.diagnosis();
     }
@@ -168,8 +174,13 @@ public record Finding(
         return duration.toHours() < 2 ? duration.toMinutes() + " min" : duration.toHours() + " h";
     }
 
-    private static String name(MemberId id, ClusterView view) {
-        return view.find(id).map(Member::hostName).orElse("this host");
+    private String name(MemberId id, ClusterView view) {
+        Optional<Member> listed = view.find(id);
+        return source.host()
+                .filter(host ->
+                        id.equals(member) && listed.filter(Member::isStarted).isEmpty())
+                .or(() -> listed.map(Member::hostName))
+                .orElse("this host");
     }
 
     private String describeCause() {
@@ -193,7 +204,26 @@ public record Finding(
             case CERTIFICATE_EXPIRED -> "its certificate has expired";
             case SETTINGS_REJECTED -> "etcd rejects its settings";
             case MEMBER_STALLED -> "it does not keep up";
-            default -> "of the failure " + id().wireName();
+            case REMOVED -> "its data belongs to a removed member";
+            case MEMBER_ID_MISMATCH -> "its data belongs to another member";
+            case START_BLOCKED -> "its data is being replaced";
+            case START_TIMED_OUT -> "etcd did not become ready in time";
+            case START_LIMIT -> "etcd has exited too often";
+            case DATA_DIR_NOT_SET, DATA_DIR_MISSING -> "etcd cannot create its data directory";
+            case WAL_DIR_IS_MOUNT_POINT -> "its WAL directory is a mount point";
+            case DATABASE_LOCKED -> "its database file is locked";
+            case CORRUPT_AT_START, SUSPECTED_CORRUPT -> "its data may differ from that of its peers";
+            case CRASHED_LOADING_DATA -> "etcd crashes while it loads its data";
+            case NO_CERTIFICATE_FOR_HTTPS -> "it has no certificate for an HTTPS URL";
+            case NAME_NOT_IN_INITIAL_CLUSTER -> "its name is not in initial-cluster";
+            case PEER_URL_NOT_IN_INITIAL_CLUSTER -> "its peer URL is not in initial-cluster";
+            case INITIAL_CLUSTER_MISMATCH, PEER_URL_MISMATCH -> "its initial-cluster does not match the member list";
+            case BOOTSTRAP_PEERS_UNREACHABLE -> "it cannot reach a peer to join";
+            case HOST_NOT_FOUND -> "a host name does not resolve";
+            case VERSION_TOO_OLD, V2_LEFTOVERS, REMOVAL_APPLIED_TWICE -> "its version of etcd cannot use its data";
+            case QUORUM_UNKNOWN -> "its agent cannot query it";
+            case PREFLIGHT -> "its settings or its data do not allow a start";
+            default -> "etcd has exited with an error";
         };
     }
 

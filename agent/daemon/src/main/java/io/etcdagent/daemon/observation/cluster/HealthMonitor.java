@@ -67,17 +67,17 @@ public final class HealthMonitor implements AutoCloseable {
         }
     }
 
-    /** Adds further findings to the result of a probe. Called only on the monitor thread. */
+    /** The steps that follow the probe of the members. Called only on the monitor thread. */
     @FunctionalInterface
-    public interface FollowUp {
+    public interface Check {
 
         /**
-         * Returns the view with the additional findings.
+         * Returns the result of the health check.
          *
-         * @param unit the state of the unit before the probe, or empty if it could not be read
+         * @param probed the state of the unit, and the responses of the members after it was read
          * @param onDemand whether a caller is waiting for this check
          */
-        ClusterView apply(ClusterView cluster, Optional<UnitState> unit, boolean onDemand) throws InterruptedException;
+        HealthObservation complete(HealthObservation probed, boolean onDemand) throws InterruptedException;
     }
 
     /** Receives the unit's state before the members are probed. Called only on the monitor thread. */
@@ -160,7 +160,7 @@ public final class HealthMonitor implements AutoCloseable {
     private boolean closed;
     private final List<Waiter> waiters = new ArrayList<>();
 
-    private volatile List<FollowUp> followUps = List.of();
+    private volatile Check check = (probed, onDemand) -> probed;
     private volatile UnitListener unitListener = (state, onDemand) -> {};
     private volatile HealthObservation latest;
     private volatile HealthObservation latestFull;
@@ -193,9 +193,9 @@ public final class HealthMonitor implements AutoCloseable {
         unitListener = listener;
     }
 
-    /** Starts the periodic checks, applying the follow-ups to each in the given order. */
-    public void start(FollowUp... checkFollowUps) {
-        followUps = List.of(checkFollowUps);
+    /** Starts the periodic checks. */
+    public void start(Check steps) {
+        check = steps;
         loop.start();
     }
 
@@ -300,9 +300,8 @@ public final class HealthMonitor implements AutoCloseable {
         return false;
     }
 
-    /** Returns the health report for the last check. */
-    public HealthReport report(AdditionalReasons additionalReasons) {
-        HealthObservation observation = latest;
+    /** Returns the verdicts for a check, as of now. */
+    public HealthReport report(HealthObservation observation, AdditionalReasons additionalReasons) {
         return reporter.report(observation, age(observation), additionalReasons);
     }
 
@@ -379,16 +378,14 @@ public final class HealthMonitor implements AutoCloseable {
         if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= HighWaterMarks.MIN_PUBLISH_DELTA) {
             busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
         }
-        for (FollowUp followUp : followUps) {
-            view = followUp.apply(view, unitStatus.state(), onDemand);
-        }
-        HealthObservation observation = toObservation(unitStatus, view);
+        HealthObservation observation = check.complete(toObservation(unitStatus, view), onDemand);
+        logIfChanged(observation.cluster());
         if (routineView.isEmpty()) {
             latestFull = observation;
         }
         boolean localResponded = view.localId().flatMap(view::status).isPresent();
         // If etcd did not respond, its process may be shutting down, so query systemd again.
-        return queryUnit || localResponded ? observation : toObservation(readUnitStatus(), view);
+        return queryUnit || localResponded ? observation : toObservation(readUnitStatus(), observation.cluster());
     }
 
     private boolean isFullCheckDue() {
@@ -411,7 +408,6 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     private HealthObservation toObservation(UnitStatus unitStatus, ClusterView cluster) {
-        logIfChanged(cluster);
         return new HealthObservation(cluster, unitStatus.state(), unitStatus.failure(), time.now());
     }
 

@@ -27,6 +27,10 @@ public record HealthObservation(
                 observedAt);
     }
 
+    public HealthObservation withCluster(ClusterView view) {
+        return new HealthObservation(view, unit, unitFailure, observedAt);
+    }
+
     /** Returns why the unit's state could not be read. */
     public String unitFailureMessage() {
         return unitFailure.map(UnitException::getMessage).orElse("unknown error");

@@ -16,6 +16,8 @@ import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
@@ -30,7 +32,6 @@ import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * Derives the verdicts for the cluster, its members and this node from an observation, with the reasons ordered by
@@ -43,16 +44,27 @@ public final class HealthReporter {
     private final Duration staleAfter;
 
     /**
-     * Problems found outside the health check, as complete sentences. Any of them makes the cluster or node at least
-     * degraded.
+     * What was found outside the health check.
      *
-     * @param cluster a message stating that a member is or may be down for maintenance
-     * @param node local problems, such as invalid configuration, with their remedies
+     * @param maintenance that a member is or may be down for maintenance, which degrades the cluster
+     * @param node local problems with their remedies, which degrade the node
+     * @param diagnosis why the local member is unhealthy
      * @param upgrading whether an upgrade is running, during which mixed versions are expected
      */
-    public record AdditionalReasons(Optional<String> cluster, List<String> node, boolean upgrading) {
+    public record AdditionalReasons(
+            Optional<Reason> maintenance, List<Reason> node, Optional<Reason> diagnosis, boolean upgrading) {
 
-        static final AdditionalReasons NONE = new AdditionalReasons(Optional.empty(), List.of(), false);
+        static final AdditionalReasons NONE =
+                new AdditionalReasons(Optional.empty(), List.of(), Optional.empty(), false);
+
+        /** Returns whether it is no surprise that the member does not serve. */
+        private boolean accountsFor(Member member, ClusterView view) {
+            return (diagnosis.isPresent() && view.isLocal(member))
+                    || maintenance
+                            .filter(reason ->
+                                    reason.memberIds().contains(member.id().hex()))
+                            .isPresent();
+        }
     }
 
     /**
@@ -67,9 +79,32 @@ public final class HealthReporter {
 
     /** Returns a health report with only the sections that affect the verdicts. */
     HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
-        NodeHealth nodeHealth = nodeHealth(observation, age, additional);
-        return new HealthReport(
-                cluster(observation.cluster(), additional), members(observation.cluster()), nodeHealth, null, null);
+        ClusterView view = observation.cluster();
+        List<Reason> clusterReasons = clusterReasons(view, additional);
+        List<Reason> nodeReasons = nodeReasons(observation, age, additional);
+        ClusterHealth cluster = clusterHealth(view, clusterReasons);
+        NodeHealth nodeHealth = nodeHealth(observation, age, nodeReasons);
+
+        List<Reason> all = new ArrayList<>(isStale(age) ? nodeReasons.subList(0, 1) : List.of());
+        clusterReasons.stream().takeWhile(HealthReporter::outranksDiagnosis).forEach(all::add);
+        additional.diagnosis().ifPresent(all::add);
+        all.addAll(HealthReport.isNodeWorse(cluster, nodeHealth) ? nodeReasons : clusterReasons);
+        all.addAll(clusterReasons);
+        all.addAll(nodeReasons);
+        // A finding of this host that is also one of its checks is reported as that check.
+        view.findings().stream()
+                .filter(finding -> finding.isWarning(view)
+                        && (finding.isReported() || !finding.symptom().isCheck()))
+                .forEach(finding -> all.add(Reason.warning(ReasonKind.FINDING, finding.describeWithSource(view))
+                        .about(suspects(finding, view))));
+        Map<String, Reason> distinct = new LinkedHashMap<>();
+        all.forEach(reason -> distinct.putIfAbsent(reason.message(), reason));
+        return new HealthReport(cluster, members(view), nodeHealth, null, null)
+                .withReasons(List.copyOf(distinct.values()));
+    }
+
+    private static boolean outranksDiagnosis(Reason reason) {
+        return reason.is(ReasonKind.OTHER_CLUSTER) || reason.is(ReasonKind.LOST_WRITES) || reason.is(ReasonKind.QUORUM);
     }
 
     /**
@@ -96,76 +131,126 @@ public final class HealthReporter {
      * quorum even if this node can reach only one voter. Any other problem makes it degraded.
      */
     ClusterHealth cluster(ClusterView view, AdditionalReasons additional) {
-        MemberList list = view.members().orElse(null);
-        if (list == null) {
-            String noMemberList = "No member list is available from the local etcd or the cache: "
-                    + view.alarmsFailure().orElse("unknown error") + ".";
-            return new ClusterHealth(
-                    null,
-                    Verdict.UNKNOWN,
-                    Stream.concat(Stream.of(noMemberList), additional.cluster().stream())
-                            .toList(),
-                    null);
-        }
-        List<String> reasons = new ArrayList<>(clusterWideFindings(view));
+        return clusterHealth(view, clusterReasons(view, additional));
+    }
+
+    private static ClusterHealth clusterHealth(ClusterView view, List<Reason> reasons) {
         boolean available = view.quorum() == Quorum.SERVING;
-        if (!available && !view.isListUnconfirmed() && view.statusByMember().isEmpty()) {
-            reasons.add("The cluster has a quorum, but no voter accepts new connections.");
-        } else if (!available && !view.isMajorityFailingTls()) {
-            reasons.add(view.quorum().describe());
-        }
-        // The cause of an outage comes before its effects, and a slow member after one that is down.
-        reasons.addAll(describe(view, finding -> explainsOutage(finding, view)));
-        list.members().stream()
-                .filter(member -> !isExplained(member, view))
-                .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
-                .forEach(member -> reasons.addAll(memberProblems(view, member)));
-        list.members().forEach(member -> view.describeAbsence(member).ifPresent(reasons::add));
-        reasons.addAll(
-                describe(view, finding -> finding.is(Symptom.Category.IMPAIRMENT) && !explainsOutage(finding, view)));
-        Map<Member, MemberStatus> statuses = view.statusByMember();
-        addLeaderReasons(view, statuses, reasons);
-        addAlarmReasons(view, statuses, reasons);
-        list.members().stream()
-                .filter(member -> member.learner() && view.isServing(member) && !view.isStandby(member))
-                .forEach(member -> reasons.add(member.label() + " is a learner that has not caught up."));
-        Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
-        if (versions.size() > 1 && !additional.upgrading()) {
-            reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
-                    + " To bring all members to one version, see: etcd-agentctl upgrade --help");
-        }
-        if (view.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
-            reasons.add("A downgrade is enabled, which keeps the cluster version at the previous minor version."
-                    + " Unless the members are being downgraded, run: etcdctl downgrade cancel");
-        }
-        if (view.isListUnconfirmed()) {
-            reasons.add(describeListAge(view));
-        }
-        additional.cluster().ifPresent(reasons::add);
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new ClusterHealth(
-                list.clusterId().hex(),
+                view.members().map(list -> list.clusterId().hex()).orElse(null),
                 available ? verdictIfAvailable : verdictWithoutResponse(view),
-                List.copyOf(reasons),
+                messages(reasons),
                 available ? view.failureTolerance() : null);
     }
 
-    /**
-     * Returns the most severe findings, worst first. They apply to both the cluster and this node, so they appear first
-     * in the report regardless of which verdict is worse.
-     */
-    private static List<String> clusterWideFindings(ClusterView cluster) {
-        List<String> reasons = new ArrayList<>();
-        cluster.describeOtherClusters().ifPresent(reasons::add);
-        cluster.dataLoss().cluster().ifPresent(reasons::add);
+    private static List<String> messages(List<Reason> reasons) {
+        return reasons.stream().map(Reason::message).toList();
+    }
+
+    private static List<Reason> clusterReasons(ClusterView view, AdditionalReasons additional) {
+        boolean unavailable = view.quorum() != Quorum.SERVING;
+        List<Reason> reasons = clusterWideFindings(view);
+        describeQuorum(view).ifPresent(message -> reasons.add(Reason.problem(ReasonKind.QUORUM, message)));
+        List<Member> members = view.members().map(MemberList::members).orElse(List.of()).stream()
+                .sorted(Comparator.comparing(Member::name))
+                .toList();
+        // The cause of an outage comes before its effects, and a slow member after one that is down.
+        reasons.addAll(describe(view, additional, finding -> explainsOutage(finding, view)));
+        members.stream()
+                .filter(member -> !isExplained(member, view))
+                .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
+                .forEach(member -> reasons.addAll(memberProblems(view, member, additional)));
+        members.forEach(member -> view.describeAbsence(member)
+                .ifPresent(message -> reasons.add(about(member, ReasonKind.MEMBER, message))));
+        reasons.addAll(describe(
+                view,
+                additional,
+                finding -> finding.is(Symptom.Category.IMPAIRMENT) && !explainsOutage(finding, view)));
+        if (view.members().isPresent()) {
+            addLeaderReasons(view, additional, reasons);
+            addAlarmReasons(view, reasons);
+            members.stream()
+                    .filter(member -> member.learner() && view.isServing(member) && !view.isStandby(member))
+                    .forEach(member -> reasons.add(about(
+                            member, ReasonKind.MEMBER, view.name(member) + " is a learner that has not caught up.")));
+            addVersionReasons(view, additional, reasons);
+            describeListAge(view).ifPresent(reasons::add);
+        }
+        additional
+                .maintenance()
+                .ifPresent(reason -> reasons.add(
+                        reason.consequenceIf(unavailable && reason.memberIds().isEmpty())));
         return reasons;
+    }
+
+    /** Returns why the cluster is not available, unless it is, or the findings about its certificates say so. */
+    private static Optional<String> describeQuorum(ClusterView view) {
+        if (view.members().isEmpty()) {
+            return Optional.of(
+                    view.missingInitialPeers().isEmpty()
+                            ? "No member list is available from the local etcd, its data or the cache: "
+                                    + view.alarmsFailure().orElse("unknown error") + "."
+                            : describeMissing(view.missingInitialPeers(), false));
+        }
+        if (view.quorum() == Quorum.SERVING) {
+            return Optional.empty();
+        }
+        if (!view.isListUnconfirmed() && view.statusByMember().isEmpty()) {
+            return Optional.of("The cluster has a quorum, but no voter accepts new connections.");
+        }
+        if (view.isMajorityFailingTls()) {
+            return Optional.empty();
+        }
+        List<String> missing = view.members().get().voters().stream()
+                .filter(voter -> isMissing(voter, view))
+                .map(Member::hostName)
+                .sorted()
+                .toList();
+        return Optional.of(
+                missing.isEmpty() ? view.quorum().describe() : describeMissing(missing, view.quorum() == Quorum.LOST));
+    }
+
+    private static String describeMissing(List<String> names, boolean proven) {
+        int last = names.size() - 1;
+        return (proven ? "There is no quorum" : "This host reaches no quorum") + ", because "
+                + (last == 0
+                        ? names.get(0) + " does"
+                        : String.join(", ", names.subList(0, last)) + " and " + names.get(last) + " do")
+                + " not respond.";
+    }
+
+    private static boolean lacksQuorum(ClusterView view) {
+        return view.quorum() == Quorum.LOST
+                || view.quorum() == Quorum.UNREACHABLE
+                || !view.missingInitialPeers().isEmpty();
+    }
+
+    /** Returns whether the member is named as a cause of the missing quorum. */
+    private static boolean isMissing(Member member, ClusterView view) {
+        return lacksQuorum(view) && !member.learner() && view.liveness(member) != Liveness.ALIVE;
+    }
+
+    /** Returns the most severe findings, worst first. They apply to both the cluster and this node. */
+    private static List<Reason> clusterWideFindings(ClusterView cluster) {
+        List<Reason> reasons = new ArrayList<>();
+        cluster.describeOtherClusters()
+                .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.OTHER_CLUSTER, message)));
+        cluster.dataLoss().cluster().ifPresent(message -> reasons.add(Reason.problem(ReasonKind.LOST_WRITES, message)));
+        return reasons;
+    }
+
+    private static Reason about(Member member, ReasonKind kind, String message) {
+        return Reason.problem(kind, message).about(List.of(member.id().hex()));
     }
 
     /** An expired server certificate and a CA that etcd has not loaded shut out every new client, not only this agent. */
     private static Verdict verdictWithoutResponse(ClusterView view) {
         boolean serverFault = view.clientTlsFailures().containsValue(TlsFailure.SERVER_EXPIRED)
                 || view.clientTlsFailures().containsValue(TlsFailure.STALE_CA);
-        return view.quorum() == Quorum.UNKNOWN && !serverFault ? Verdict.UNKNOWN : Verdict.UNAVAILABLE;
+        return view.quorum() == Quorum.UNKNOWN && !serverFault && !lacksQuorum(view)
+                ? Verdict.UNKNOWN
+                : Verdict.UNAVAILABLE;
     }
 
     private static boolean explainsOutage(Finding finding, ClusterView view) {
@@ -187,61 +272,118 @@ public final class HealthReporter {
     }
 
     /** Describes the selected findings. Several agents may have made the same one. */
-    private static List<String> describe(ClusterView view, Predicate<Finding> selection) {
-        Map<String, String> sentences = new LinkedHashMap<>();
-        view.findings().stream()
-                .filter(selection)
-                .forEach(finding -> sentences.putIfAbsent(finding.describe(view), finding.describeWithSource(view)));
-        return List.copyOf(sentences.values());
+    private static List<Reason> describe(ClusterView view, AdditionalReasons additional, Predicate<Finding> selection) {
+        Map<String, Reason> reasons = new LinkedHashMap<>();
+        for (Finding finding : view.findings()) {
+            if (selection.test(finding)) {
+                boolean diagnosed = finding.symptom() == Symptom.DOWN
+                        && !finding.isReported()
+                        && additional.diagnosis().isPresent();
+                reasons.putIfAbsent(
+                        finding.describe(view),
+                        Reason.problem(ReasonKind.FINDING, finding.describeWithSource(view))
+                                .about(suspects(finding, view))
+                                .consequenceIf(diagnosed));
+            }
+        }
+        return List.copyOf(reasons.values());
     }
 
-    private static String describeListAge(ClusterView view) {
-        return "The member list is stale (cached " + view.listAge().toSeconds() + " s ago).";
+    private static List<String> suspects(Finding finding, ClusterView view) {
+        return finding.suspects(view).stream().map(MemberId::hex).toList();
     }
 
-    private static void addLeaderReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {
-        Map<MemberId, String> membersByLeader = groupMembersBy(statuses, MemberStatus::leader);
-        String leaderless = membersByLeader.remove(MemberId.NONE);
-        if (leaderless != null) {
-            long count = statuses.values().stream()
-                    .filter(status -> status.leader().equals(MemberId.NONE))
-                    .count();
-            reasons.add(leaderless + (count == 1 ? " has" : " have") + " no leader.");
+    private static Optional<Reason> describeListAge(ClusterView view) {
+        return view.isListUnconfirmed() && view.members().isPresent()
+                ? Optional.of(Reason.problem(
+                                ReasonKind.MEMBER_LIST,
+                                "The member list is stale (cached "
+                                        + view.listAge().toSeconds() + " s ago).")
+                        .consequenceIf(view.quorum() != Quorum.SERVING))
+                : Optional.empty();
+    }
+
+    private static void addLeaderReasons(ClusterView view, AdditionalReasons additional, List<Reason> reasons) {
+        Map<Member, MemberStatus> statuses = view.statusByMember();
+        Map<MemberId, String> membersByLeader = groupMembersBy(view, MemberStatus::leader);
+        String names = membersByLeader.remove(MemberId.NONE);
+        if (names != null) {
+            List<Member> leaderless = statuses.keySet().stream()
+                    .filter(member ->
+                            view.status(member.id()).orElseThrow().leader().isNone())
+                    .toList();
+            boolean explained = leaderless.stream()
+                    .allMatch(member -> isExplained(member, view) || additional.accountsFor(member, view));
+            reasons.add(Reason.problem(
+                            ReasonKind.LEADER, names + (leaderless.size() == 1 ? " has" : " have") + " no leader.")
+                    .about(leaderless.stream().map(member -> member.id().hex()).toList())
+                    .consequenceIf(explained || lacksQuorum(view)));
         }
         if (membersByLeader.size() > 1) {
-            reasons.add("Members disagree about the leader: "
-                    + formatGroups(membersByLeader, " according to ", view::label));
+            reasons.add(Reason.problem(
+                    ReasonKind.LEADER,
+                    "Members disagree about the leader: "
+                            + formatGroups(membersByLeader, " according to ", id -> name(id, view))));
         }
     }
 
-    private static void addAlarmReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {
+    private static String name(MemberId id, ClusterView view) {
+        return view.find(id).map(view::name).orElse(id.hex());
+    }
+
+    private static void addAlarmReasons(ClusterView view, List<Reason> reasons) {
         for (Alarm alarm : view.alarms()) {
-            reasons.add("Alarm " + alarm.kind() + " is active on " + view.label(alarm.member()) + ".");
+            reasons.add(Reason.problem(
+                            ReasonKind.ALARM,
+                            "Alarm " + alarm.kind() + " is active on " + name(alarm.member(), view) + ".")
+                    .about(List.of(alarm.member().hex())));
         }
         if (Alarm.mayBeIncomplete(view.alarms())) {
-            reasons.add("More alarms may be active. Any client of etcd can raise them.");
+            reasons.add(
+                    Reason.problem(ReasonKind.ALARM, "More alarms may be active. Any client of etcd can raise them."));
         }
         view.alarmsFailure().ifPresent(failure -> {
-            reasons.add("Cannot read the alarms: " + failure + ".");
+            reasons.add(Reason.problem(ReasonKind.ALARM, "Cannot read the alarms: " + failure + ".")
+                    .consequenceIf(view.quorum() != Quorum.SERVING));
             // A member's status includes its alarms as errors, even without a quorum.
-            statuses.forEach((member, status) -> {
+            view.statusByMember().forEach((member, status) -> {
                 // A missing leader is reported separately.
                 List<String> errors = status.errors().stream()
                         .filter(error -> !error.equals("etcdserver: no leader")
                                 || !status.leader().equals(MemberId.NONE))
                         .toList();
                 if (!errors.isEmpty()) {
-                    reasons.add(member.label() + " reports errors: " + String.join("; ", errors));
+                    reasons.add(about(
+                            member,
+                            ReasonKind.ALARM,
+                            view.name(member) + " reports errors: " + String.join("; ", errors)));
                 }
             });
         });
     }
 
+    private static void addVersionReasons(ClusterView view, AdditionalReasons additional, List<Reason> reasons) {
+        Map<String, String> versions = groupMembersBy(view, MemberStatus::version);
+        if (versions.size() > 1 && !additional.upgrading()) {
+            reasons.add(Reason.problem(
+                    ReasonKind.VERSION,
+                    "Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
+                            + " To bring all members to one version, see: etcd-agentctl upgrade --help"));
+        }
+        if (view.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
+            reasons.add(Reason.problem(
+                    ReasonKind.VERSION,
+                    "A downgrade is enabled, which keeps the cluster version at the previous minor version."
+                            + " Unless the members are being downgraded, run: etcdctl downgrade cancel"));
+        }
+    }
+
     private static <K extends Comparable<K>> Map<K, String> groupMembersBy(
-            Map<Member, MemberStatus> statuses, Function<MemberStatus, K> classifier) {
+            ClusterView view, Function<MemberStatus, K> classifier) {
         Map<K, String> groups = new TreeMap<>();
-        statuses.forEach(
-                (member, status) -> groups.merge(classifier.apply(status), member.label(), (a, b) -> a + ", " + b));
+        view.statusByMember()
+                .forEach((member, status) ->
+                        groups.merge(classifier.apply(status), view.name(member), (a, b) -> a + ", " + b));
         return groups;
     }
 
@@ -290,32 +432,49 @@ public final class HealthReporter {
         return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
     }
 
-    private NodeHealth nodeHealth(HealthObservation observation, Duration age, AdditionalReasons additional) {
+    private List<Reason> nodeReasons(HealthObservation observation, Duration age, AdditionalReasons additional) {
         ClusterView view = observation.cluster();
-        List<String> reasons = new ArrayList<>();
+        List<Reason> reasons = new ArrayList<>();
         if (isStale(age)) {
-            reasons.add("This report is stale: the last health check was " + age.toSeconds() + " s ago.");
+            reasons.add(Reason.problem(
+                    ReasonKind.AGENT,
+                    "This report is stale: the last health check was " + age.toSeconds() + " s ago."));
         }
         reasons.addAll(clusterWideFindings(view));
-        List<String> localProblems = localMemberProblems(view);
         reasons.addAll(describe(
                 view,
+                additional,
                 finding -> !finding.isReported()
                         && explainsOutage(finding, view)
                         && (finding.is(Symptom.Category.CONNECTION)
                                 || view.localId().equals(Optional.of(finding.member())))));
-        unitProblem(observation).ifPresent(reasons::add);
+        // With Type=notify, etcd is ready only once it has a quorum.
+        boolean expected = additional.diagnosis().isPresent()
+                || view.localMember()
+                        .filter(member -> additional.accountsFor(member, view))
+                        .isPresent()
+                || (lacksQuorum(view)
+                        && observation
+                                .unit()
+                                .filter(UnitState::isAwaitingReadiness)
+                                .isPresent());
+        unitProblem(observation)
+                .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.UNIT, message)
+                        .consequenceIf(expected && observation.unit().isPresent())));
         boolean explained = view.clusterMismatch().isEmpty()
                 && view.localMember()
                         .filter(member -> isExplained(member, view))
                         .isPresent();
         if (!explained && !isUnavailableBecauseUnitIsDown(observation)) {
-            reasons.addAll(localProblems);
+            reasons.addAll(localMemberProblems(view, additional));
         }
         reasons.addAll(additional.node());
-        if (view.isListUnconfirmed()) {
-            reasons.add(describeListAge(view));
-        }
+        describeListAge(view).ifPresent(reasons::add);
+        return reasons;
+    }
+
+    private NodeHealth nodeHealth(HealthObservation observation, Duration age, List<Reason> reasons) {
+        ClusterView view = observation.cluster();
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         Verdict verdictOtherwise = observation.unit().map(UnitState::isActive).orElse(true)
                 ? verdictWithoutResponse(view)
@@ -324,8 +483,8 @@ public final class HealthReporter {
                 view.localId().map(MemberId::hex).orElse(null),
                 view.localMember().map(Member::name).orElse(""),
                 node.host(),
-                localProblems.isEmpty() ? verdictIfAvailable : verdictOtherwise,
-                List.copyOf(reasons),
+                localMemberProblems(view, AdditionalReasons.NONE).isEmpty() ? verdictIfAvailable : verdictOtherwise,
+                messages(reasons),
                 toUnitView(observation.unit()),
                 observation.observedAt().toString(),
                 age.toMillis(),
@@ -361,34 +520,56 @@ public final class HealthReporter {
                 + node.manualCommands().log());
     }
 
-    private List<String> localMemberProblems(ClusterView view) {
+    private static List<Reason> localMemberProblems(ClusterView view, AdditionalReasons additional) {
         if (view.clusterMismatch().isPresent()) {
-            return List.of(view.clusterMismatch().get().describe());
+            return List.of(Reason.problem(
+                    ReasonKind.OTHER_CLUSTER, view.clusterMismatch().get().describe()));
         }
+        if (view.localMember().isPresent()) {
+            return memberProblems(view, view.localMember().get(), additional);
+        }
+        boolean expected = additional.diagnosis().isPresent()
+                || (view.localId().isEmpty() && view.originalId().isEmpty() && lacksQuorum(view));
+        return List.of(
+                Reason.problem(ReasonKind.MEMBER, describeUnlistedHost(view)).consequenceIf(expected));
+    }
+
+    private static String describeUnlistedHost(ClusterView view) {
         MemberId local = view.localId().orElse(null);
         if (local == null) {
-            return List.of(view.originalId()
+            return view.originalId()
                     .flatMap(view::find)
                     .map(HostIdentity::describeCopyOf)
-                    .orElse("The local etcd has not responded yet, so its member ID is unknown."));
+                    .orElse("The local etcd has not responded yet, so its member ID is unknown.");
         }
         MemberList list = view.members().orElse(null);
         if (list == null) {
-            return List.of("The local member " + local.hex() + " returned no member list, and none is cached.");
+            return "The local member " + local.hex() + " returned no member list, and none is cached.";
         }
-        if (view.confirmsAbsenceOf(local)) {
-            return List.of("This host has left cluster " + list.clusterId().hex() + " or was removed from it.");
-        }
-        Member member = list.find(local).orElse(null);
-        if (member == null) {
-            return List.of("The local member " + local.hex() + " is not on the member list of cluster "
-                    + list.clusterId().hex() + ": it was removed, or belongs to another cluster.");
-        }
-        return memberProblems(view, member);
+        return view.confirmsAbsenceOf(local)
+                ? "This host has left cluster " + list.clusterId().hex() + " or was removed from it."
+                : "The local member " + local.hex() + " is not on the member list of cluster "
+                        + list.clusterId().hex() + ": it was removed, or belongs to another cluster.";
     }
 
-    private static List<String> memberProblems(ClusterView view, Member member) {
-        return view.problems(member).stream().map(problem -> problem + ".").toList();
+    private static List<Reason> memberProblems(ClusterView view, Member member, AdditionalReasons additional) {
+        List<Reason> reasons = new ArrayList<>();
+        String rollback = view.rolledBackMembers().get(member.id());
+        if (rollback != null) {
+            reasons.add(about(member, ReasonKind.MEMBER, rollback + ".")
+                    .consequenceIf(
+                            view.isLocal(member) && additional.diagnosis().isPresent()));
+        }
+        // Without a quorum, no read succeeds, and a starting member does not respond.
+        boolean expected = additional.accountsFor(member, view)
+                || (view.quorum() == Quorum.UNKNOWN && additional.diagnosis().isPresent())
+                || (member.isStarted() && isMissing(member, view))
+                || (lacksQuorum(view)
+                        && (view.isLocal(member) || view.status(member.id()).isPresent()));
+        view.unavailableReason(member, view.name(member))
+                .ifPresent(message -> reasons.add(
+                        about(member, ReasonKind.MEMBER, message + ".").consequenceIf(expected || rollback != null)));
+        return reasons;
     }
 
     private UnitView toUnitView(Optional<UnitState> unit) {

@@ -106,6 +106,7 @@ public final class MemberCache {
     private boolean copy;
     private long confirmedAtNanos;
     private long writtenAtNanos;
+    private final long startedAtNanos;
 
     /** Loads the cache from the state directory. An unreadable file is moved aside and treated as missing. */
     public MemberCache(Path stateDirectory, Time time) {
@@ -120,7 +121,8 @@ public final class MemberCache {
         this.list = snapshot.map(Snapshot::list).orElse(null);
         this.claimedId = snapshot.flatMap(Snapshot::claimedId).orElse(null);
         this.copy = snapshot.map(Snapshot::copy).orElse(false);
-        this.writtenAtNanos = time.nanos();
+        this.startedAtNanos = time.nanos();
+        this.writtenAtNanos = startedAtNanos;
         // The age must include the agent's downtime, so use the wall clock, which may have been set back.
         this.confirmedAtNanos = writtenAtNanos
                 - snapshot.map(previous -> Duration.between(previous.confirmedAt(), time.now())
@@ -183,6 +185,11 @@ public final class MemberCache {
     Duration listAge() {
         Duration age = Duration.ofNanos(time.nanos() - confirmedAtNanos);
         return age.toMillis() < 1 ? Duration.ofMillis(1) : age;
+    }
+
+    /** Returns the part of {@link #listAge} that had passed when the agent started. */
+    Duration listAgeAtStart() {
+        return Duration.ofNanos(Math.max(0, startedAtNanos - confirmedAtNanos));
     }
 
     /** Caches the list, unless it belongs to a different cluster than the cached one. */

@@ -81,8 +81,10 @@ public enum Symptom implements WireEnum {
             DiagnosisId.FREQUENT_ELECTIONS,
             "The leadership is unstable: {value} unplanned elections in 5 min"),
 
-    // The last four are the critical health checks of the same name.
+    /** Like {@link #DOWN}, on a host that is not on the member list. */
+    UNLISTED(Category.WARNING, DiagnosisId.REMOVED, "{member} is not a member, and its etcd is down because {cause}"),
     CRASHED(Category.WARNING, DiagnosisId.CRASHED, "etcd on {member} has recently exited: {exit}"),
+    // These are the critical health checks of the same name.
     MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
     OPEN_FILES(Category.WARNING, DiagnosisId.OPEN_FILES, "etcd on {member} is out of file descriptors"),
     DISK_FREE(Category.WARNING, DiagnosisId.DISK_FREE, "The disk of {member} is almost full"),
@@ -126,6 +128,11 @@ public enum Symptom implements WireEnum {
 
     public Category category() {
         return category;
+    }
+
+    /** Returns whether the host that has it reports it as a health check. */
+    boolean isCheck() {
+        return compareTo(MEMORY) >= 0;
     }
 
     DiagnosisId diagnosis() {

@@ -125,7 +125,7 @@ public final class DefragmentOperation extends Operation {
                     + lifecycle.verifyTimeout().toSeconds() + " s after its defragmentation.");
             return OperationResult.unfinished(withRequestError(notice, error)
                             .withDetail("Other restarts are blocked until it is healthy.")
-                            .withNext(NextStep.diagnose())
+                            .withNext(NextStep.findCause())
                             .withNext(
                                     "If etcd was stopped manually",
                                     localEtcd.unit().manualCommands().start()))

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation.membership;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;

@@ -14,10 +14,8 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
-import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
@@ -189,7 +187,7 @@ final class JoinGateCheck {
         boolean hasOwnData =
                 removed.isPresent() && removed.equals(host.data().owner().findOwner(cluster));
         return hasOwnData && !host.data().isStandalone()
-                ? DataVerdict.findDoubt(localEtcd.assess(host.observation()))
+                ? DataVerdict.findDoubt(services.advisor().assess(host.observation()))
                 : Optional.empty();
     }
 
@@ -224,14 +222,7 @@ final class JoinGateCheck {
         if (!expectedClusterId.equals(list.clusterId().hex())) {
             throw new UnusableEndpointException(JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId()));
         }
-        ClusterView preview = replacement.otherClusters().preview(list);
-        return preview.toBuilder()
-                .observations(preview.observations().stream()
-                        .map(observation -> preview.hasForeignAddress(observation.member())
-                                ? observation
-                                : withLiveness(observation, host))
-                        .toList())
-                .build();
+        return host.asJoinTarget(replacement.otherClusters().preview(list));
     }
 
     /** Prevents a caller from making the agent of an active member send its etcd password to an arbitrary address. */
@@ -252,17 +243,6 @@ final class JoinGateCheck {
                         .noneMatch(member -> member.clientUrls().contains(endpoint))) {
             throw new UnusableEndpointException(JoinGates.servingMember(local, list));
         }
-    }
-
-    /**
-     * The ports of a member with this host's peer URL belong to the local etcd. If they are open although that is down,
-     * the member is alive elsewhere. The gates are checked again after the stop.
-     */
-    private static MemberObservation withLiveness(MemberObservation observation, HostState host) {
-        boolean aliveElsewhere = host.isEtcdDown() && observation.liveness() == Liveness.ALIVE;
-        return host.configuredMember().isOnThisHost(observation.member()) && !aliveElsewhere
-                ? observation.withLiveness(Liveness.DEAD)
-                : observation;
     }
 
     /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */

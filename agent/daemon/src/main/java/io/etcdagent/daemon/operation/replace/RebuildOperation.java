@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RebuildGates;
 import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -133,7 +133,7 @@ public final class RebuildOperation extends ResumableOperation {
             return Optional.of(new PendingWork.MemberUnhealthy(
                     Notice.of("Rebuild " + run.id() + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
-                            .withNext(NextStep.diagnose())));
+                            .withNext(NextStep.findCause())));
         }
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.gates.DataVerdict;
 import io.etcdagent.daemon.decision.gates.Gate;
@@ -8,6 +7,7 @@ import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RecoverGates.RecoverContext;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
@@ -170,7 +170,7 @@ public final class RecoverOperation extends MemberReplacement {
         GateInput input =
                 services.gates().collect(stage, (cluster, record) -> run.node().isOriginOf(record));
         if (verdict == null || !stage.recordWritten()) {
-            Assessment assessment = localEtcd.assess(input.observation());
+            Assessment assessment = services.advisor().assess(input.observation());
             verdict = new DataVerdict(assessment.uniqueWrites(), DataVerdict.findDoubt(assessment));
         }
         long maxDbSize = input.cluster().maxDbSize();

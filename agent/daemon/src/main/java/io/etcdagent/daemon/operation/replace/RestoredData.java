@@ -8,7 +8,6 @@ import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -119,22 +118,9 @@ public final class RestoredData {
     // ---- the source ----
 
     /** Returns the name of a member according to etcd's settings, or else the host of its peer URL. */
-    private String configuredName(URI peerUrl) {
-        return member.flatMap(local -> local.settings().get("initial-cluster")).stream()
-                .flatMap(setting -> Stream.of(setting.value().split(",")))
-                .filter(entry -> entry.endsWith("=" + peerUrl))
-                .map(entry -> entry.substring(0, entry.indexOf('=')))
-                .findFirst()
-                .orElse(UrlHost.of(peerUrl));
-    }
-
     /** Returns the names of the other members by peer URL, according to etcd's settings. */
     Map<URI, String> configuredPeers() {
-        return member.stream()
-                .flatMap(local -> local.initialPeerUrls().stream()
-                        .filter(url -> !local.peerUrls().contains(url)))
-                .distinct()
-                .collect(Collectors.toMap(url -> url, this::configuredName));
+        return member.map(LocalMember::initialPeers).orElse(Map.of());
     }
 
     WalWrites readWal() throws IOException {

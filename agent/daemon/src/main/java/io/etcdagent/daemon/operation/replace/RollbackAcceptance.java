@@ -254,7 +254,7 @@ public record RollbackAcceptance(
             throw new RequestRefusedException(
                     RequestRefusedException.Reason.CONFLICT,
                     Notice.of("An alarm blocks the write that records the acceptance.")
-                            .withNext(NextStep.diagnose()));
+                            .withNext(NextStep.findCause()));
         }
         Map<Member, EtcdConnection> voterConnections = new LinkedHashMap<>();
         for (Member voter : restored.servingVoters()) {

@@ -12,7 +12,7 @@ import java.util.Objects;
 /**
  * The next steps that a stored rollout may suggest. Any client of etcd may have written the rollout, and operators run
  * the suggested commands. A stored step can therefore only select a step from this allowlist and name its target hosts.
- * Any other step is replaced with {@code etcd-agentctl diagnose}, so that the advice comes from the agent on the target
+ * Any other step is replaced with {@code etcd-agentctl health}, so that the advice comes from the agent on the target
  * host.
  */
 final class RolloutNextSteps {
@@ -79,7 +79,7 @@ final class RolloutNextSteps {
     }
 
     private static NextStep sanitize(NextStep stored) {
-        NextStep diagnose = NextStep.diagnose();
+        NextStep diagnose = NextStep.findCause();
         return ALLOWED.stream()
                 .filter(step -> Objects.equals(step.command(), stored.command()))
                 .map(step -> new NextStep(step.purpose(), step.command(), stored.target(), stored.condition()))

@@ -459,7 +459,7 @@ final class RolloutWorker {
                         localMember,
                         RolloutMemberState.FAILED,
                         Notice.of(label + " was restarted but failed verification.")
-                                .withNext(NextStep.diagnose()));
+                                .withNext(NextStep.findCause()));
             // The step is repeated, including its gates.
             case NO_EFFECT, UNKNOWN ->
                 report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));

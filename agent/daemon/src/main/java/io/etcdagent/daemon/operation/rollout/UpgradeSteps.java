@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation.rollout;
 
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.decision.advice.Steps;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -176,7 +176,7 @@ public final class UpgradeSteps {
                 ? Notice.of(label + " runs etcd " + version.get() + " after its restart, not " + target + ".")
                         .withNext(RolloutNextSteps.HOOK_OUTPUT)
                 : Notice.of("Cannot determine which version " + label + " runs after its restart.")
-                        .withNext(NextStep.diagnose());
+                        .withNext(NextStep.findCause());
         return Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp());
     }
 

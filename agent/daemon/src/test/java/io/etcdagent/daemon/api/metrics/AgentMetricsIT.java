@@ -197,6 +197,7 @@ class AgentMetricsIT {
                 List.of(new MemberHealth(
                         M1, "m1", null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null)),
                 report.node(),
+                List.of(),
                 List.of(new MemberFinding("slow-disk", List.of(M1), "message", false, null, 0, List.of())),
                 null,
                 null,

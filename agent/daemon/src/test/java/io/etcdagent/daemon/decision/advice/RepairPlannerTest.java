@@ -1,22 +1,26 @@
 package io.etcdagent.daemon.decision.advice;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.advice.RepairPlanner.Row;
+import io.etcdagent.daemon.decision.advice.RepairPlanner.Selection;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Host;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.DataContents;
 import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.ClearAlarmGates;
 import io.etcdagent.daemon.decision.gates.DataVerdict;
 import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.gates.JoinGates;
 import io.etcdagent.daemon.decision.gates.RebuildGates;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
@@ -24,19 +28,23 @@ import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.StartSafety;
 import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -45,11 +53,12 @@ import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RepairAction;
-import java.time.Duration;
+import java.net.URI;
 import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -65,12 +74,6 @@ final class RepairPlannerTest {
     private static final String CTL = "etcd-agentctl ";
     private static final ClusterId REBUILT = new ClusterId(7);
     private static final ManualCommands COMMANDS = ClusterFixture.MANUAL_COMMANDS;
-    private static final Host HOST = new Host(
-            new NodeIdentity("m1", "1", COMMANDS.unit(), "systemd", COMMANDS),
-            Optional.empty(),
-            Optional.of(new RebuildSource(Optional.empty(), 9)),
-            Optional.empty(),
-            true);
 
     private enum Peers {
         HEALTHY,
@@ -93,8 +96,33 @@ final class RepairPlannerTest {
         OTHER_CLUSTER
     }
 
+    /** What else is wrong, mostly with this host. */
+    private enum Complication {
+        NONE,
+        NOT_EXAMINED,
+        NO_UNIT,
+        BLOCKING_REMEDY,
+        MINOR_REMEDY,
+        INVALID_SETTINGS,
+        HUNG_DISK,
+        SLOW_LEADER,
+        FREQUENT_ELECTIONS,
+        CHANGED_PEER_URL,
+        NO_MEMBER_LIST,
+        AGENT_REJECTED,
+        REFUSING_PEER,
+        RESTORED_CLUSTER,
+        SHORT_OUTAGE
+    }
+
     private record World(
-            int size, Peers peers, Incident incident, Membership membership, Data data, ProcessState process) {
+            int size,
+            Peers peers,
+            Incident incident,
+            Complication complication,
+            Membership membership,
+            Data data,
+            ProcessState process) {
 
         boolean isListed() {
             return membership == Membership.LISTED || membership == Membership.AMBIGUOUS;
@@ -132,10 +160,28 @@ final class RepairPlannerTest {
                     fixture.unreachable(size, Liveness.ALIVE)
                             .otherCluster(size, rebuilt().members().orElseThrow());
             }
+            switch (complication) {
+                case HUNG_DISK -> fixture.finding(Finding.of(Symptom.DISK_HUNG, ClusterFixture.id(1), 0));
+                case SLOW_LEADER ->
+                    fixture.finding(Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), 900))
+                            .readFails(3);
+                case FREQUENT_ELECTIONS -> fixture.finding(Finding.of(Symptom.ELECTIONS, ClusterFixture.id(1), 5));
+                case NO_MEMBER_LIST -> fixture.noMemberList();
+                case AGENT_REJECTED -> IntStream.rangeClosed(2, size).forEach(fixture::deniesAccess);
+                case RESTORED_CLUSTER ->
+                    fixture.servedBy(ClusterFixture.id(8), REBUILT)
+                            .unreachable(2)
+                            .unreachable(3)
+                            .otherCluster(1, rebuilt().members().orElseThrow());
+                default -> {}
+            }
             ClusterView view = fixture.cluster();
-            if (view.servingVoters().size() < view.members().orElseThrow().quorum()) {
+            if (view.members().isPresent()
+                    && view.servingVoters().size()
+                            < view.members().orElseThrow().quorum()) {
                 IntStream.rangeClosed(isListed() ? 1 : 2, size).forEach(fixture::readFails);
-                fixture.listAge(Duration.ofMinutes(1));
+                fixture.listAge(
+                        RepairPlanner.MIN_OUTAGE.minusSeconds(complication == Complication.SHORT_OUTAGE ? 1 : 0));
             }
             return fixture.unit(unit());
         }
@@ -148,6 +194,38 @@ final class RepairPlannerTest {
             return view.toBuilder()
                     .members(view.members().map(list -> new MemberList(REBUILT, list.members())))
                     .build();
+        }
+
+        Host host() {
+            SourcedValue<List<URI>> newUrl =
+                    new SourcedValue<>(List.of(URI.create("http://127.0.0.1:2390")), "a test", true);
+            return new Host(
+                    new NodeIdentity(
+                            "m1",
+                            "1",
+                            COMMANDS.unit(),
+                            complication == Complication.NO_UNIT ? NodeIdentity.NO_UNIT : "systemd",
+                            COMMANDS),
+                    Optional.empty(),
+                    Optional.of(new RebuildSource(Optional.empty(), 9)),
+                    Optional.of(new PeerSettings(newUrl, true, Optional.of(List.of(ClusterFixture.peerUrl(1)))))
+                            .filter(ignored -> complication == Complication.CHANGED_PEER_URL));
+        }
+
+        Optional<Remedy> remedy() {
+            List<NextStep> steps = List.of(NextStep.manual("Fix it"));
+            return switch (complication) {
+                case BLOCKING_REMEDY -> Optional.of(new Remedy(steps, Remedy.Urgency.BLOCKING));
+                case MINOR_REMEDY, AGENT_REJECTED -> Optional.of(new Remedy(steps, Remedy.Urgency.MINOR));
+                default -> Optional.empty();
+            };
+        }
+
+        PreflightReport preflight() {
+            return complication == Complication.INVALID_SETTINGS
+                    ? new PreflightReport(List.of(new PreflightFinding(
+                            PreflightFinding.Kind.SETTINGS_REJECTED, "etcd rejects its settings.", "Correct them")))
+                    : PreflightReport.PASSED;
         }
 
         private Optional<UnitState> unit() {
@@ -173,6 +251,12 @@ final class RepairPlannerTest {
                     && (peers != Peers.HEALTHY || !isListed() || incident.compareTo(Incident.OTHER_RECORD) >= 0)) {
                 return false;
             }
+            if (complication == Complication.NO_MEMBER_LIST && membership != Membership.UNKNOWN) {
+                return false;
+            }
+            if (complication == Complication.RESTORED_CLUSTER && (!isListed() || peers != Peers.HEALTHY)) {
+                return false;
+            }
             ClusterView view = fixture().cluster();
             if (process == ProcessState.SERVING) {
                 return view.localMember().filter(view::isServing).isPresent()
@@ -188,33 +272,41 @@ final class RepairPlannerTest {
     /** One example of each kind of violation. */
     private final Map<String, String> violations = new TreeMap<>();
 
+    private final Set<Row> rows = EnumSet.noneOf(Row.class);
+
     @Test
-    void plan_threeMembersWithoutIncident_isAcceptedOrAsksForConsent() {
-        enumerate(3, Incident.NONE);
+    void plan_threeMembersWithOneKindOfTrouble_selectsEveryRowAndIsNeverRefused() {
+        Stream.of(Peers.values()).forEach(peers -> enumerate(3, peers, Incident.NONE, Complication.NONE));
+        Stream.of(Incident.values()).forEach(incident -> enumerate(3, Peers.HEALTHY, incident, Complication.NONE));
+        Stream.of(Complication.values())
+                .forEach(complication -> enumerate(3, Peers.HEALTHY, Incident.NONE, complication));
+        enumerate(3, Peers.ALL_DEAD, Incident.NONE, Complication.SHORT_OUTAGE);
 
         assertEquals(Map.of(), violations);
-        assertTrue(actions.containsAll(List.of(RepairAction.START, RepairAction.RECOVER, RepairAction.JOIN)));
+        assertEquals(Set.of(), EnumSet.complementOf(EnumSet.copyOf(rows)), "rows that were never selected");
     }
 
     @Test
     @Tag("long")
     void plan_anyAssessment_isAcceptedOrAsksForConsent() {
-        IntStream.of(1, 2, 3, 5)
-                .forEach(size -> Stream.of(Incident.values()).forEach(incident -> enumerate(size, incident)));
+        for (Peers peers : Peers.values()) {
+            for (Incident incident : Incident.values()) {
+                IntStream.of(1, 2, 3, 5).forEach(size -> enumerate(size, peers, incident, Complication.NONE));
+            }
+            Stream.of(Complication.values()).forEach(complication -> enumerate(3, peers, Incident.NONE, complication));
+        }
 
         assertEquals(Map.of(), violations);
         assertEquals(EnumSet.allOf(RepairAction.class), actions);
     }
 
-    private void enumerate(int size, Incident incident) {
-        for (Peers peers : Peers.values()) {
-            for (Membership membership : Membership.values()) {
-                for (Data data : Data.values()) {
-                    Stream.of(ProcessState.values())
-                            .map(process -> new World(size, peers, incident, membership, data, process))
-                            .filter(World::isConsistent)
-                            .forEach(this::check);
-                }
+    private void enumerate(int size, Peers peers, Incident incident, Complication complication) {
+        for (Membership membership : Membership.values()) {
+            for (Data data : Data.values()) {
+                Stream.of(ProcessState.values())
+                        .map(process -> new World(size, peers, incident, complication, membership, data, process))
+                        .filter(World::isConsistent)
+                        .forEach(this::check);
             }
         }
     }
@@ -234,6 +326,7 @@ final class RepairPlannerTest {
                         "",
                         ""))
                 .filter(ignored -> world.incident() == Incident.OTHER_RECORD);
+        RecoverGates.RecoverContext host = world.fixture().recoverContext();
         Map<String, List<GateView>> gatesByCommand = new HashMap<>();
         for (Level level : Level.values()) {
             // Only the comparison of a stopped or foreign member with a serving cluster is certain.
@@ -243,7 +336,7 @@ final class RepairPlannerTest {
             }
             for (Intent intent : Intent.values()) {
                 Assessment state = new Assessment(
-                        HOST,
+                        world.host(),
                         cluster,
                         target,
                         target.find(ClusterFixture.id(1)),
@@ -255,15 +348,18 @@ final class RepairPlannerTest {
                                 Optional.of(new Examination(cluster, world.data(), new UniqueWrites(level, "")))),
                         world.process(),
                         intent,
-                        true,
-                        Optional.empty(),
+                        world.complication() != Complication.NOT_EXAMINED,
+                        world.remedy(),
                         record,
-                        List.of(),
+                        world.complication() == Complication.REFUSING_PEER ? target.servingVoters() : List.of(),
                         false,
                         "",
                         Optional.empty(),
                         Optional.empty());
-                Plan plan = RepairPlanner.plan(state);
+                Selection selection = RepairPlanner.select(
+                        state, new GatePreview(state, host.observation(), world.preflight(), host.configuredMember()));
+                Plan plan = selection.plan();
+                rows.add(selection.row());
                 actions.add(plan.action());
                 findViolation(world, state, plan, gatesByCommand)
                         .ifPresent(violation ->
@@ -284,9 +380,27 @@ final class RepairPlannerTest {
         if (plan.steps().stream().skip(1).anyMatch(step -> step.condition() == null)) {
             return Optional.of(plan.action() + " has an unconditional alternative");
         }
+        List<String> commands = plan.steps().stream()
+                .map(NextStep::command)
+                .filter(Objects::nonNull)
+                .toList();
+        if (state.examined() && plan.steps().stream().anyMatch(step -> step.equals(NextStep.findCause()))) {
+            return Optional.of("the next step is to ask this host again");
+        }
+        if (state.target().quorum() != Quorum.SERVING
+                && !state.cluster().isSplit()
+                && commands.stream()
+                        .anyMatch(command -> command.startsWith(CTL + "rebuild")
+                                && (!command.endsWith("--dry-run")
+                                        || world.complication() == Complication.SHORT_OUTAGE))) {
+            return Optional.of("a rebuild is suggested too early, or without a dry run");
+        }
         NextStep step = plan.steps().get(0);
         String line = String.valueOf(step.command());
-        if (step.target() != null || !line.startsWith(CTL)) {
+        // Without a member list, the operator has to name the cluster.
+        if (step.target() != null
+                || !line.startsWith(CTL)
+                || state.target().members().isEmpty()) {
             return Optional.empty();
         }
         String command = line.split(" ", 3)[1];
@@ -298,6 +412,10 @@ final class RepairPlannerTest {
                         || state.cluster().successor().isPresent()
                         || state.uniqueWrites().level() == Level.CERTAIN)) {
             return Optional.of("a harmful start is suggested");
+        }
+        if (world.complication() == Complication.INVALID_SETTINGS
+                && (command.equals("recover") || command.equals("join"))) {
+            return Optional.of(command + " fails the preflight");
         }
         if (!isAdmitted(command, state.intent())) {
             return Optional.of(command + " is not admitted");

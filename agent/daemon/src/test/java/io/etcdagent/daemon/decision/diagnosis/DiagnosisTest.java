@@ -41,6 +41,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
@@ -215,7 +216,7 @@ final class DiagnosisTest {
                         .withLog(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
 
         assertEquals(ROLLED_BACK_LINE, cause.evidence());
-        assertTrue(cause.diagnosis().contains("m1 (8000000000000001)"), cause.diagnosis());
+        assertTrue(cause.diagnosis().contains("of m1 was"), cause.diagnosis());
         assertTrue(cause.nextSteps().toString().contains("etcd-agentctl recover"), cause::toString);
         assertTrue(cause.avoid().contains("--force-new-cluster"), cause.avoid());
     }
@@ -664,11 +665,15 @@ final class DiagnosisTest {
         DiagnosisReport diagnosis = assertFindings(
                 List.of(ROLLED_BACK, NO_QUORUM),
                 crashLooping(3, 2)
-                        .cluster(cluster -> cluster.unreachable(2).readFails(3))
+                        .cluster(cluster -> cluster.unreachable(2).readFails(3).listAge(RepairPlanner.MIN_OUTAGE))
                         .walEndingAt(ROLLED_BACK_INDEX)
                         .withLog(ROLLED_BACK_LINE));
 
-        assertInOrder(cause(diagnosis).nextSteps().toString(), "etcd-agentctl diagnose", "etcd-agentctl rebuild");
+        assertInOrder(
+                cause(diagnosis).nextSteps().toString(),
+                "Bring back m2",
+                "etcd-agentctl health",
+                "etcd-agentctl rebuild --dry-run");
     }
 
     @Test

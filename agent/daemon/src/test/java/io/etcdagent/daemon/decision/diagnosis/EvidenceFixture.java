@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalData;
@@ -74,8 +73,8 @@ public final class EvidenceFixture {
 
     /** Returns the steps that a health report or a refusal gives for the cluster. */
     public static List<NextStep> planFor(ClusterFixture cluster) {
-        return RepairPlanner.plan(Diagnosis.assess(
-                        new EvidenceFixture(cluster).diskUnknown().evidence(), false))
+        return Diagnosis.recommend(new EvidenceFixture(cluster).diskUnknown().evidence(), false)
+                .plan()
                 .steps();
     }
 

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.decision.gates.RebuildGates.Peer;
 import io.etcdagent.daemon.decision.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.decision.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -185,6 +186,7 @@ class RebuildGatesTest {
     /** Covers voters that reject the agent's credentials, or that accept connections but do not respond. */
     @Test
     void noQuorum_unresponsiveButRunningQuorum_fails() {
+
         peers = List.of(unresponsivePeer(ALIVE), unresponsivePeer(DEAD));
         assertHardFailure(GateId.NO_QUORUM);
 
@@ -204,9 +206,19 @@ class RebuildGatesTest {
     }
 
     @Test
-    void noQuorum_otherClusterAtLocalEndpoint_fails() {
-        cluster = cluster.servedBy(id(9), new ClusterId(0xbad));
+    void noQuorum_localEtcdHasNoLeader_doesNotCountIt() {
+        cluster.reportsLeader(1, MemberId.NONE);
+        peers = List.of(unresponsivePeer(ALIVE), unresponsivePeer(DEAD));
 
+        assertLoss("lost", "survivor");
+    }
+
+    @Test
+    void noQuorum_otherClusterAtLocalEndpoint_failsOnlyIfThatServes() {
+        cluster = cluster.servedBy(id(9), new ClusterId(0xbad));
+        assertEquals(List.of(), failedGates(Set.of()));
+
+        otherClusters = Map.of(URI.create("http://127.0.0.1:2379"), new MemberList(new ClusterId(0xbad), List.of()));
         assertHardFailure(GateId.NO_QUORUM);
     }
 

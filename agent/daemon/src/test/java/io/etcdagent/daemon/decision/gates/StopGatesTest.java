@@ -181,10 +181,10 @@ class StopGatesTest extends AbstractGatesTest {
     @Test
     void othersHealthy_voterAbsent_suggestsReplacementAndRemoval() {
         assertEquals(
-                List.of("etcd-agentctl diagnose"), nextCommands(threeMembers().unreachable(3)));
+                List.of("etcd-agentctl health"), nextCommands(threeMembers().unreachable(3)));
         assertEquals(
                 List.of(
-                        "etcd-agentctl diagnose",
+                        "etcd-agentctl health",
                         "etcd-agentctl join http://127.0.0.2:2379 --replace 8000000000000003",
                         "etcd-agentctl remove 8000000000000003"),
                 nextCommands(threeMembers().absent(3)));

@@ -50,7 +50,7 @@ class ClusterProbeMismatchIT {
                 assertEquals(before.localId(), view.localId());
                 assertEquals(before.members(), view.members());
                 assertEquals(
-                        List.of("etcd1 (" + before.localId().orElseThrow().hex() + ") is unreachable: member "
+                        List.of("etcd1 is unreachable: member "
                                 + unrelated.memberId().hex() + " of another cluster ("
                                 + unrelated.clusterId().hex() + ") responds at the local endpoint."),
                         TestObserver.report(view).cluster().reasons());

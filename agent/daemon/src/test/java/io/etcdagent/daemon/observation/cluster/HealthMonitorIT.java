@@ -61,13 +61,15 @@ class HealthMonitorIT {
         EtcdProcess member = cluster.member(0);
         try (TestObserver observer = TestObserver.forMember(member, stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL)) {
-            monitor.start();
+            monitor.start((probed, onDemand) -> probed);
             Await.until(
                     "the node is healthy",
                     TIMEOUT,
                     () -> {
                         assertTrue(monitor.refresh(TIMEOUT).unit().orElseThrow().isActive());
-                        return monitor.report(AdditionalReasons.NONE).node().verdict();
+                        return monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                                .node()
+                                .verdict();
                     },
                     Verdict.HEALTHY::equals);
 
@@ -77,10 +79,14 @@ class HealthMonitorIT {
                     monitor.refresh(TIMEOUT).unit().orElseThrow().activeState());
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(AdditionalReasons.NONE).node().verdict());
+                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                            .node()
+                            .verdict());
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(AdditionalReasons.NONE).cluster().verdict());
+                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                            .cluster()
+                            .verdict());
         } finally {
             if (!member.isRunning()) {
                 member.start();
@@ -112,7 +118,7 @@ class HealthMonitorIT {
         ExecutorService executor = Executors.newSingleThreadExecutor();
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, slowUnit, LONG_INTERVAL)) {
-            monitor.start();
+            monitor.start((probed, onDemand) -> probed);
             assertTrue(started.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
             AtomicReference<Thread> waiter = new AtomicReference<>();
             Future<HealthObservation> result = executor.submit(() -> {
@@ -137,10 +143,14 @@ class HealthMonitorIT {
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             assertEquals(
                     Verdict.UNKNOWN,
-                    monitor.report(AdditionalReasons.NONE).node().verdict());
+                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                            .node()
+                            .verdict());
             assertEquals(
                     Verdict.UNKNOWN,
-                    monitor.report(AdditionalReasons.NONE).cluster().verdict());
+                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                            .cluster()
+                            .verdict());
             HealthCheckException timeout =
                     assertThrows(HealthCheckException.class, () -> monitor.refresh(Duration.ofMillis(10)));
             assertTrue(String.valueOf(timeout.getMessage()).contains("10 ms"), timeout.toString());
@@ -159,7 +169,7 @@ class HealthMonitorIT {
     void start_checksPeriodically() throws Exception {
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), Duration.ofMillis(10))) {
-            monitor.start();
+            monitor.start((probed, onDemand) -> probed);
             HealthObservation first = monitor.refresh(TIMEOUT);
 
             Await.until(
@@ -175,7 +185,7 @@ class HealthMonitorIT {
         });
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unreadableUnit, LONG_INTERVAL)) {
-            monitor.start();
+            monitor.start((probed, onDemand) -> probed);
             Await.until(
                     "the cluster is healthy",
                     TIMEOUT,
@@ -183,12 +193,16 @@ class HealthMonitorIT {
                         assertEquals(
                                 Optional.of("systemctl timed out after 5 s"),
                                 monitor.refresh(TIMEOUT).unitFailure().map(UnitException::getMessage));
-                        return monitor.report(AdditionalReasons.NONE).cluster().verdict();
+                        return monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                                .cluster()
+                                .verdict();
                     },
                     Verdict.HEALTHY::equals);
             assertEquals(
                     Verdict.DEGRADED,
-                    monitor.report(AdditionalReasons.NONE).node().verdict());
+                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                            .node()
+                            .verdict());
         }
     }
 
@@ -203,7 +217,7 @@ class HealthMonitorIT {
         });
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, failingUnit, LONG_INTERVAL)) {
-            monitor.start();
+            monitor.start((probed, onDemand) -> probed);
             HealthCheckException e = assertThrows(HealthCheckException.class, () -> monitor.refresh(TIMEOUT));
             assertTrue(
                     Objects.requireNonNull(e.getMessage()).contains("failed with an internal error"), e.getMessage());
@@ -221,7 +235,7 @@ class HealthMonitorIT {
             // Agents from other tests may be running in this JVM.
             Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
-            monitor.start();
+            monitor.start((probed, onDemand) -> probed);
             Thread thread = Await.until(
                             "the monitor thread is running",
                             TIMEOUT,
@@ -244,7 +258,7 @@ class HealthMonitorIT {
         AtomicInteger queryCount = new AtomicInteger();
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(queryCount), LONG_INTERVAL)) {
-            monitor.start();
+            monitor.start((probed, onDemand) -> probed);
             monitor.refresh(TIMEOUT);
             int before = queryCount.get();
 

@@ -22,6 +22,8 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.time.Instant;
@@ -35,9 +37,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 class HealthReporterTest {
 
-    private static final String M1 = "m1 (8000000000000001)";
-    private static final String M2 = "m2 (8000000000000002)";
-    private static final String M3 = "m3 (8000000000000003)";
+    private static final String M1 = "m1";
+    private static final String M2 = "m2";
+    private static final String M3 = "m3";
     private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
     private static final Duration RECENT_AGE = Duration.ofSeconds(1);
     private static final NodeIdentity NODE =
@@ -74,11 +76,11 @@ class HealthReporterTest {
                 degraded(ClusterFixture.of(2).voter(3, "m2").absent(3), "--replace 8000000000000003"),
                 degraded(ClusterFixture.of(2).voter(3, "$(reboot)").absent(3), "etcd-agentctl remove 8000000000000003"),
                 degraded(threeMembers().readFails(2), M2 + " cannot serve linearizable reads: timed out."),
-                degraded(threeMembers().rolledBack(2), M2 + " was rolled back."),
-                degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " was rolled back."),
+                degraded(threeMembers().rolledBack(2), "m2 (8000000000000002) was rolled back."),
+                degraded(threeMembers().rolledBack(2).unreachable(2), "m2 (8000000000000002) was rolled back."),
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " is unreachable: refused."),
-                degraded(threeMembers().rolledBack(2), "run on m2: etcd-agentctl diagnose"),
-                new Case(threeMembers().rolledBack(1), DEGRADED, UNAVAILABLE, M1 + " was rolled back"),
+                degraded(threeMembers().rolledBack(2), "run on m2: etcd-agentctl health"),
+                new Case(threeMembers().rolledBack(1), DEGRADED, UNAVAILABLE, "m1 (8000000000000001) was rolled back"),
                 // Any member may hold the last copy of the lost writes. This node is still serving.
                 new Case(lostWrites, DEGRADED, DEGRADED, "The cluster has lost writes."),
                 // A single voter that serves reads proves a quorum, even if others are unreachable or rolled back.
@@ -92,7 +94,7 @@ class HealthReporterTest {
                         threeMembers().readFails(1).unreachable(2).unreachable(3),
                         UNAVAILABLE,
                         UNAVAILABLE,
-                        "has lost its quorum"),
+                        "There is no quorum, because m2 and m3 do not respond."),
                 new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "has no quorum"),
                 degraded(threeMembers().alarm(2, "NOSPACE"), "Alarm NOSPACE is active on " + M2 + "."),
                 degraded(threeMembers().alarmsUnavailable(), "Cannot read the alarms: no healthy member is available."),
@@ -260,7 +262,10 @@ class HealthReporterTest {
     @Test
     void report_additionalReasons_degradeButNeverImproveVerdicts() {
         AdditionalReasons additional = new AdditionalReasons(
-                Optional.of("m2 is stopped for maintenance."), List.of("The disk is full."), false);
+                Optional.of(Reason.problem(ReasonKind.MAINTENANCE, "m2 is stopped for maintenance.")),
+                List.of(Reason.problem(ReasonKind.CHECK, "The disk is full.")),
+                Optional.empty(),
+                false);
         HealthReport degraded = reporter.report(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(

@@ -6,7 +6,6 @@ import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.SystemTime;
-import io.etcdagent.daemon.observation.cluster.ClusterProbe.BootstrapPeers;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.testing.TestConnections;
@@ -38,7 +37,7 @@ public final class TestObserver implements AutoCloseable {
                 executor,
                 new SystemTime(),
                 clusterId -> DataLoss.NONE,
-                () -> BootstrapPeers.NONE);
+                (settings, endpoint) -> Optional.empty());
     }
 
     public static TestObserver forMember(EtcdProcess member, Path stateDirectory) {

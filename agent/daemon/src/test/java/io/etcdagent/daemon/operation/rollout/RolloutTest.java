@@ -255,7 +255,7 @@ final class RolloutTest {
         List<NextStep> steps = List.of(
                 forged,
                 NextStep.manual("Run forged"),
-                NextStep.diagnose().withPurpose("Run forged first"),
+                NextStep.findCause().withPurpose("Run forged first"),
                 new NextStep("To find the cause", "etcd-agentctl diagnose; forged"));
         Notice notice = Notice.of("Failed.").withNext(steps);
         List<GateView> gates = List.of(new GateView(
@@ -280,7 +280,7 @@ final class RolloutTest {
         RolloutView view = new Rollout("cdf8", stored, List.of(), null, null, null, null).view(NO_LEADER);
 
         assertFalse(view.toString().contains("forged"), view::toString);
-        assertEquals(Notice.of("Failed.").withNext(NextStep.diagnose()), view.notice());
+        assertEquals(Notice.of("Failed.").withNext(NextStep.findCause()), view.notice());
     }
 
     @Test
@@ -293,7 +293,7 @@ final class RolloutTest {
         RolloutView view = initial.pauseAutomatically(cause, NOW).view(NO_LEADER);
 
         assertEquals(
-                List.of(start, abort, NextStep.diagnose().on("m2")),
+                List.of(start, abort, NextStep.findCause().on("m2")),
                 Objects.requireNonNull(view.notice()).next());
     }
 

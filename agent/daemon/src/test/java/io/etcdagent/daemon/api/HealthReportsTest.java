@@ -12,7 +12,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-class HealthApiTest {
+class HealthReportsTest {
 
     private static final Duration STALE_AFTER = Duration.ofSeconds(20);
     private static final String DETAILS =
@@ -20,7 +20,7 @@ class HealthApiTest {
                     + " Other restarts are blocked until the member is healthy again. ";
 
     private static Optional<String> reason(State state, Duration age, String... failure) {
-        return HealthApi.disruptionReason(
+        return HealthReports.disruptionReason(
                 new CachedDisruption(state, age, Stream.of(failure).findFirst()), STALE_AFTER);
     }
 

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.decision.advice;
+package io.etcdagent.daemon.decision.steps;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -17,7 +17,7 @@ import java.util.regex.Pattern;
 
 /**
  * Spells the commands that repair a member or a cluster. None of them contains the consent to a loss, which the
- * operator has to type. Outside {@link RepairPlanner}, they are only for the sequel of an operation, such as the start
+ * operator has to type. Outside the planner, they are only for the sequel of an operation, such as the start
  * after a stop, and for redirecting a request to the command that the operator meant.
  */
 public final class Steps {
@@ -30,7 +30,7 @@ public final class Steps {
 
     /** Points to the plan, because the commands and their order depend on the state of the whole cluster. */
     public static final NextStep SHOW_PEER_URL_UPDATE =
-            NextStep.diagnose().withPurpose("If the address has changed, to see the commands that apply it");
+            NextStep.findCause().withPurpose("If the address has changed, to see the commands that apply it");
 
     public static final NextStep CLEAR_ALARM = new NextStep("To clear the alarm", "etcd-agentctl alarms clear");
     public static final NextStep ACCEPT_ROLLBACK = new NextStep(
@@ -84,8 +84,13 @@ public final class Steps {
                                 .orElse(""));
     }
 
+    /** Returns the step with the option that only shows what it would do, and what it would cost. */
+    public static NextStep dryRun(NextStep step) {
+        return new NextStep(step.purpose(), step.command() + " --dry-run", step.target(), step.condition());
+    }
+
     /** Returns an etcdctl command with the endpoints and TLS files that it needs on the assessed host. */
-    static NextStep etcdctl(String purpose, Assessment state, String arguments) {
+    public static NextStep etcdctl(String purpose, Assessment state, String arguments) {
         return new NextStep(
                 purpose, EtcdctlCommand.of(state.target(), state.host().config()) + " " + arguments);
     }

@@ -1,0 +1,43 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+import io.etcdagent.daemon.etcd.client.ClientTls;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
+import io.etcdagent.protocol.Notice;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+
+/**
+ * Finds the problems of the agent's own setup and keys, which no probe of a member shows.
+ *
+ * @param listenerError returns the TLS listener's error, if any
+ */
+public record AgentProblems(
+        LocalIdentity identity,
+        Optional<ClientTls> tls,
+        Supplier<Optional<String>> listenerError,
+        InvalidValueScanner invalidValues,
+        RollbackDetector rollbacks) {
+
+    /** Returns each problem with its remedy. Does not block. */
+    List<Notice> find(ClusterView view) {
+        Stream<Notice> setup = Stream.of(
+                        view.localMember().flatMap(identity::describeMismatch),
+                        tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
+                        listenerError.get(),
+                        identity.findOutdatedPeerUrl(view).map(PeerUrlChange::describe))
+                .flatMap(Optional::stream)
+                .map(Notice::of);
+        List<Notice> keys = invalidValues.describe(
+                EtcdctlCommand.of(view, identity.settings()),
+                rollbacks.essentialKeys(view.members().map(MemberList::members).orElse(List.of())));
+        return Stream.concat(setup, keys.stream()).toList();
+    }
+}

@@ -1,0 +1,249 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.daemon.decision.advice.FindingSteps;
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
+import io.etcdagent.daemon.decision.diagnosis.Recommendation;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.observation.cluster.ClusterAccess;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.resources.HealthChecks;
+import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.MemberFinding;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.Verdict;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Builds the health report for one health check: its verdicts and plan, the checks of this host, and what the agents
+ * are doing. Never blocks.
+ *
+ * @param staleAfter how long a cached "no disruption record" result remains valid while reads fail
+ */
+public record HealthReports(
+        ClusterAccess cluster,
+        DiagnosisMonitor diagnoses,
+        LocalChecks localChecks,
+        AgentProblems agentProblems,
+        OtherClusterDetector otherClusters,
+        Operations operations,
+        Rollouts rollouts,
+        ManualCommands commands,
+        Duration staleAfter) {
+
+    /** Reports a health check with the last diagnosis that still holds, if any. */
+    public HealthReport of(HealthObservation observation) {
+        return of(observation, diagnoses.findCurrent(observation, operations.intent()));
+    }
+
+    HealthReport of(HealthObservation observation, Optional<Recommendation> diagnosed) {
+        ClusterView view = observation.cluster();
+        List<CheckView> checks = localChecks.latest();
+        CachedDisruption cached = cluster.sharedState().disruption();
+        Optional<StoredDisruption> record = cached.state() instanceof CachedDisruption.State.Present present
+                ? Optional.of(present.stored())
+                : Optional.empty();
+        List<Notice> problems = agentProblems.find(view);
+        RolloutView rollout = rollouts.active().orElse(null);
+
+        List<Reason> nodeReasons = new ArrayList<>();
+        Optional<Reason> diagnosis = diagnosed.flatMap(HealthReports::toReason);
+        // The diagnosis then says what keeps the agent out.
+        boolean shutOut = diagnosis.isPresent() && view.quorum() == Quorum.UNKNOWN;
+        problems.forEach(problem -> nodeReasons.add(
+                Reason.problem(ReasonKind.AGENT, problem.summary()).consequenceIf(shutOut)));
+        HealthChecks.imminentFailures(checks)
+                .forEach(message -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, message)));
+        HealthReport report = cluster.health()
+                .report(
+                        observation,
+                        new AdditionalReasons(
+                                disruptionReason(cached, staleAfter)
+                                        .map(message -> Reason.problem(ReasonKind.MAINTENANCE, message)
+                                                .about(record.stream()
+                                                        .map(stored -> stored.disruption()
+                                                                .memberId())
+                                                        .toList())),
+                                nodeReasons,
+                                diagnosis,
+                                rollout != null
+                                        && rollout.kind() == RolloutKind.UPGRADE
+                                        && rollout.state() == RolloutState.RUNNING));
+
+        PendingWork pending = operations.pendingWork();
+        Optional<String> warning = coordinationWarning(pending, report);
+        List<Reason> reasons = new ArrayList<>(report.reasons());
+        // The warning about a stop or a reboot only repeats its disruption record.
+        boolean repeated = pending instanceof PendingWork.Maintenance
+                && record.filter(stored -> stored.disruption().kind().needsExplicitStart())
+                        .isPresent();
+        warning.ifPresent(
+                message -> reasons.add(Reason.warning(ReasonKind.AGENT, message).consequenceIf(repeated)));
+        List<MemberFinding> findings = findings(view);
+        return new HealthReport(
+                report.verdict(),
+                report.cluster(),
+                report.members(),
+                report.node(),
+                reasons,
+                findings,
+                operations.current().orElse(null),
+                record.map(LockApi::toView).orElse(null),
+                rollout,
+                warning.orElse(null),
+                // That check is added only here, because the verdicts already account for it.
+                Stream.concat(checks.stream(), otherClusters.check().stream()).toList(),
+                nextSteps(report, plan(observation, report, diagnosed), problems, findings, rollout));
+    }
+
+    private static Optional<Reason> toReason(Recommendation diagnosed) {
+        Assessment assessment = diagnosed.assessment();
+        return diagnosed
+                .localCause()
+                .map(cause -> Reason.problem(ReasonKind.DIAGNOSIS, assessment.cause())
+                        .about(assessment.member().stream()
+                                .map(member -> member.id().hex())
+                                .toList())
+                        .withLogLine(assessment.logLine().orElse(null)));
+    }
+
+    private List<MemberFinding> findings(ClusterView view) {
+        return view.findings().stream()
+                .map(finding -> new MemberFinding(
+                        finding.id().wireName(),
+                        finding.suspects(view).stream().map(MemberId::hex).toList(),
+                        finding.describeWithSource(view),
+                        finding.isWarning(view),
+                        finding.isReported() ? finding.member().hex() : null,
+                        finding.source().age().orElse(Duration.ZERO).toMillis(),
+                        FindingSteps.of(
+                                finding,
+                                view,
+                                commands,
+                                agentProblems.identity().settings())))
+                .toList();
+    }
+
+    /** The verdicts already say why the member is unknown, and that nothing can be read without a quorum. */
+    private Optional<String> coordinationWarning(PendingWork pending, HealthReport report) {
+        Optional<String> warning = pending instanceof PendingWork.MemberUnknown ? Optional.empty() : pending.message();
+        return report.cluster().verdict().isWorking() ? warning.or(rollouts::lastError) : warning;
+    }
+
+    private List<NextStep> plan(
+            HealthObservation observation, HealthReport report, Optional<Recommendation> diagnosed) {
+        if (diagnosed.isPresent()) {
+            return diagnosed.get().plan().steps();
+        }
+        return report.verdict() == Verdict.HEALTHY
+                ? List.of()
+                : diagnoses
+                        .recommend(observation, operations.intent(), Optional.empty())
+                        .plan()
+                        .steps();
+    }
+
+    /** The agent's own problems, the rollout and a warning get a step only if etcd needs none. */
+    private static List<NextStep> nextSteps(
+            HealthReport report,
+            List<NextStep> plan,
+            List<Notice> problems,
+            List<MemberFinding> findings,
+            @Nullable RolloutView rollout) {
+        if (report.node().stale()) {
+            return List.of(
+                    new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"),
+                    new NextStep("To restart the agent", "systemctl restart etcd-agent"));
+        }
+        if (!plan.isEmpty()) {
+            return plan;
+        }
+        List<NextStep> remedies =
+                problems.stream().flatMap(notice -> notice.next().stream()).toList();
+        if (!remedies.isEmpty()) {
+            return remedies;
+        }
+        if (rollout != null) {
+            return List.of(new NextStep("To see the rollout", "etcd-agentctl rollout"));
+        }
+        return findings.stream()
+                .filter(finding -> finding.warning() && !finding.next().isEmpty())
+                .findFirst()
+                .map(MemberFinding::next)
+                .orElse(List.of());
+    }
+
+    /**
+     * Returns the reason if the cluster is degraded because of a disruption record. A record blocks all other restarts,
+     * so the cluster is reported as degraded even if every member is healthy.
+     */
+    static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
+        CachedDisruption.State state = cached.state();
+        long ageSeconds = cached.age().toSeconds();
+        Notice notice;
+        if (state instanceof CachedDisruption.State.Present present) {
+            notice = describe(present.stored().disruption());
+        } else if (state instanceof CachedDisruption.State.Unsupported unsupported) {
+            notice = Notice.of("A member may be down for maintenance.").withDetail(unsupported.reason());
+        } else if (cached.failure().isEmpty() || cached.age().compareTo(staleAfter) <= 0) {
+            // Tolerate a brief read failure. The read is retried immediately, and member health is reported separately.
+            return Optional.empty();
+        } else {
+            notice = Notice.of("Cannot determine whether a member is down for maintenance.");
+        }
+        if (cached.failure().isPresent()) {
+            notice = notice.withDetail(cached.failure().get());
+            if (!(state instanceof CachedDisruption.State.NeverRead)) {
+                notice = notice.withDetail(
+                        state instanceof CachedDisruption.State.Absent
+                                ? "There was no disruption record " + ageSeconds + " s ago."
+                                : "The disruption record was last read " + ageSeconds + " s ago.");
+            }
+        }
+        return Optional.of(notice.text());
+    }
+
+    private static Notice describe(Disruption disruption) {
+        Notice notice = Notice.of(disruption.describe() + ".")
+                .withDetail("Other restarts are blocked until the member is healthy again.");
+        return disruption.isKeepingMemberDown() ? notice : notice.withDetail(describeActivity(disruption.kind()));
+    }
+
+    private static String describeActivity(OperationKind kind) {
+        return switch (kind) {
+            case RESTART -> "A restart is in progress.";
+            case STOP, START, GUARD -> "A stop or start is in progress.";
+            case REBOOT_LOCK -> "The agent is waiting for the host to reboot.";
+            case RECOVER, REBUILD -> "The member is being replaced.";
+            case CLEAR_ALARM -> "The NOSPACE alarm is being cleared.";
+            case DEFRAGMENT -> "A defragmentation is in progress or being verified.";
+            case JOIN -> "The member is joining the cluster.";
+            case LEAVE -> "The member is leaving the cluster.";
+            case REMOVE -> "Another member is being removed.";
+        };
+    }
+}

@@ -1,0 +1,25 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
+import io.etcdagent.daemon.observation.resources.NodeMonitor;
+import io.etcdagent.daemon.operation.Guard;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import java.util.List;
+import java.util.function.Function;
+import java.util.stream.Stream;
+
+/** The components that check this host on their own threads. */
+public record LocalChecks(NodeMonitor node, PreflightMonitor preflight, Backups backups, Guard guard) {
+
+    /** Returns their latest results. Does not block. */
+    List<CheckView> latest() {
+        return Stream.of(
+                        node.checks().stream(),
+                        preflight.latestChecks().stream(),
+                        backups.check().stream(),
+                        Stream.of(guard.check()))
+                .flatMap(Function.identity())
+                .toList();
+    }
+}

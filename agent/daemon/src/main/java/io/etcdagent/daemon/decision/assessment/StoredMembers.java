@@ -1,0 +1,81 @@
+package io.etcdagent.daemon.decision.assessment;
+
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.observation.cluster.ClusterProbe.Bootstrap;
+import io.etcdagent.daemon.observation.cluster.ClusterProbe.StoredCluster;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.StoredMember;
+import io.etcdagent.datadir.backend.MvccStore;
+import java.io.IOException;
+import java.net.URI;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Reads the members from etcd's data, for an agent that has never reached the cluster. Thread-safe. */
+public final class StoredMembers implements Bootstrap {
+
+    private static final Logger log = LoggerFactory.getLogger(StoredMembers.class);
+
+    /** A read of a hung disk cannot be interrupted, so it must not be repeated on further threads. */
+    private final AtomicBoolean reading = new AtomicBoolean();
+
+    @Override
+    public Optional<StoredCluster> read(LocalMember settings, URI localEndpoint) {
+        if (!reading.compareAndSet(false, true)) {
+            return Optional.empty();
+        }
+        try {
+            LocalData data = LocalData.read(settings.settings().walDirectory().value());
+            if (data.state() != LocalData.State.PRESENT
+                    || data.cluster().isEmpty()
+                    || data.member().isEmpty()) {
+                return Optional.empty();
+            }
+            List<Member> members = MvccStore.read(
+                            MemberFiles.databaseFile(
+                                    settings.settings().dataDirectory().value()),
+                            MvccStore::members)
+                    .value()
+                    .members()
+                    .stream()
+                    .map(stored -> toMember(stored, settings, localEndpoint))
+                    .toList();
+            MemberList list = new MemberList(data.cluster().get(), members);
+            // Other data says nothing about the cluster that this host is meant for. Debian's package leaves a cluster
+            // of one.
+            return list.find(data.member().get())
+                    .filter(owner -> members.size() > 1
+                            && ConfiguredMember.of(settings, Optional.empty()).sharesPeerUrl(owner))
+                    .map(owner -> new StoredCluster(list, owner.id()));
+        } catch (IOException | CorruptionException | IllegalArgumentException e) {
+            log.debug("Cannot read the members from etcd's data: {}", e.getMessage());
+            return Optional.empty();
+        } finally {
+            reading.set(false);
+        }
+    }
+
+    /** etcd 3.5.16 stores no client URLs, and no name for a member that was added after the bootstrap. */
+    private static Member toMember(StoredMember stored, LocalMember settings, URI localEndpoint) {
+        Member member = Member.parse(
+                MemberId.parse(stored.id()), stored.name(), stored.peerUrls(), stored.clientUrls(), stored.learner());
+        if (!member.clientUrls().isEmpty() || member.peerUrls().isEmpty()) {
+            return member;
+        }
+        URI peerUrl = member.peerUrls().get(0);
+        return new Member(
+                member.id(),
+                member.isStarted() ? member.name() : settings.nameOfInitialMember(peerUrl),
+                member.peerUrls(),
+                List.of(LocalMember.guessClientUrl(peerUrl, localEndpoint)),
+                member.learner());
+    }
+}
