@@ -101,6 +101,29 @@ class FirstScreenSimulationTest {
     }
 
     @Test
+    void survivorWasRebootedRecently_theHostWithOnlyABackupPointsToIt() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            assertEquals(
+                    Outcome.SUCCEEDED,
+                    cluster.shell.run(cluster.host1, "etcd-agentctl backup now").outcome());
+            cluster.host2.powerOff();
+            cluster.host3.powerOff();
+            cluster.host1.unit().stopManually();
+            cluster.host1.wipeData();
+            cluster.sleep(RepairPlanner.MIN_OUTAGE);
+            cluster.host2.powerOn();
+            cluster.sleep(Duration.ofSeconds(20));
+
+            List<NextStep> steps = cluster.health(cluster.host1).next();
+
+            assertTrue(
+                    steps.get(steps.size() - 1).text().endsWith("run on host2: etcd-agentctl rebuild --dry-run"),
+                    steps::toString);
+        });
+    }
+
+    @Test
     void agentIsInstalledDuringOutage_knowsTheClusterFromItsData() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler);

@@ -542,6 +542,14 @@ public final class RepairPlanner {
                             Optional.of(Path.of("FILE"))))
                     .optional());
         }
+        // The agent there may have started later, and would not mention a rebuild yet.
+        otherVoters().stream()
+                .filter(voter -> voter.isStarted()
+                        && target.liveness(voter) == Liveness.ALIVE
+                        && target.status(voter.id()).isEmpty())
+                .forEach(voter -> steps.add(Steps.rebuild(
+                                "Before that, to see whether another host has a higher revision", Optional.empty())
+                        .on(voter.hostName())));
         steps.replaceAll(Steps::dryRun);
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
             // The voters that stand in the way are stopped only if none of them can be serving clients.
