@@ -138,7 +138,7 @@ scenario_incident_dns_record_lost() {
 scenario_incident_proxy_variable() {
     append_setting HTTPS_PROXY=http://10.77.0.1:3128 host3 && assert on_host host3 systemctl restart --no-block etcd &&
         names_cause host1 'etcd on host3 cannot connect to host1, host2' && remove_setting HTTPS_PROXY host3 &&
-        run_printed_step host1 'ctl restart' && ends_incident
+        assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
 }
 
 # etcd-io/etcd#8780, #7964. The hosts have no memory controller, so a signal stands in for the OOM killer.

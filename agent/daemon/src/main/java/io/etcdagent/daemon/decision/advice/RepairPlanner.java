@@ -417,7 +417,9 @@ public final class RepairPlanner {
         return Plan.of(
                 RepairAction.ACCEPT_ROLLBACK,
                 Steps.ACCEPT_ROLLBACK.withPurpose("If the cluster was intentionally restored or recreated"),
-                new NextStep("Otherwise, stop etcd on this host", commands.stop()).optional());
+                // That cluster is the only one that serves, and the old one returns only with its data.
+                NextStep.manual("Otherwise, plan an outage and put the old data back on all hosts")
+                        .optional());
     }
 
     // No quorum
