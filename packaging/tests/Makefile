@@ -19,7 +19,7 @@ short_clusters := golden hosts-jvm integration quickstart
 long_cpu := packages image image-tools image-trixie image-bullseye generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice incidents-3.4 incidents-3.6 power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
+    procedures advice incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
 # These jobs run five or more JVM agents.
 long_alone := double-failures quickstart-long
@@ -163,6 +163,10 @@ advice: $(native) etcd-3.6 promtool
 	$(job) hosts 45 host_tests 450 --etcd 3.5 --suite advice
 incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
 	$(job) hosts 30 host_tests 450 --etcd $* --suite incidents
+evidence: $(native) etcd-3.5 promtool
+	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite evidence
+quiet: $(native) etcd-3.5.37 etcd-3.6
+	$(job) hosts 18 host_tests 450 --etcd 3.5.37 --suite quiet
 security: $(native)
 	$(job) hosts 10 host_tests 300 --hosts 1 --suite security
 upgrade: $(native) etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7

@@ -305,7 +305,7 @@ scenario_advice_member_add_costs_quorum() {
 scenario_advice_client_urls_lead_to_localhost() {
     local name
     assert for_each_host append_setting ETCD_ADVERTISE_CLIENT_URLS=https://localhost:2379 && assert step_on_each 'systemctl restart etcd' &&
-        shows_first_screen host1 'cannot query them' && assert output_lacks 'etcd-agentctl health' || return 1
+        shows_first_screen host1 'only a loopback' && assert output_lacks 'etcd-agentctl health' || return 1
     for name in "${cluster_hosts[@]}"; do sed -i '$d' "$(host_root "$name")$(settings_file)"; done
     assert step_on_each 'systemctl restart etcd' && assert restore_cluster_state
 }

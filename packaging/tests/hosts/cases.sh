@@ -177,7 +177,7 @@ case_run_binary_replaced() {
 case_start_cert_and_key_swapped() {
     write_client_urls https ETCD_CERT_FILE=/etc/ssl/etcd/ssl/member-host1-key.pem ETCD_KEY_FILE=/etc/ssl/etcd/ssl/member-host1.pem
     boot_host
-    expect_diagnosis "certificate and key are swapped" 'are swapped'
+    expect_diagnosis "certificate and key are swapped" 'may have been switched'
 }
 
 # etcd-io/etcd#12603, #13859, #2847

@@ -137,15 +137,16 @@ scenario_incident_dns_record_lost() {
 # etcd sends its peer requests to a proxy that its environment names.
 scenario_incident_proxy_variable() {
     append_setting HTTPS_PROXY=http://10.77.0.1:3128 host3 && assert on_host host3 systemctl restart --no-block etcd &&
-        names_cause host1 'etcd on host3 cannot connect to host1, host2' && remove_setting HTTPS_PROXY host3 &&
-        assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
+        mentions host1 'etcd on host3 cannot connect to host1, host2' && names_cause host1 HTTPS_PROXY && remove_setting HTTPS_PROXY host3 &&
+        mentions host3 'The change was undone' && run_printed_step host3 'ctl restart' && ends_incident
 }
 
 # etcd-io/etcd#8780, #7964. The hosts have no memory controller, so a signal stands in for the OOM killer.
 scenario_incident_memory_limit_and_kills() {
     assert on_host host3 systemctl set-property --runtime etcd MemoryHigh="$(heap_bytes host3)" &&
         assert on_host host3 systemctl restart etcd-agent && names_cause host1 'Warning: etcd on host3 uses .* of its memory limit' &&
-        alerts_fire EtcdMemberAtRisk && assert on_host host3 systemctl set-property --runtime etcd MemoryHigh=infinity || return 1
+        alerts_fire EtcdMemberAtRisk && assert on_host host3 systemctl set-property --runtime etcd MemoryHigh=infinity &&
+        assert on_host host3 sh -c 'rm -r /run/systemd/system.control/etcd.service.d && systemctl daemon-reload' || return 1
     assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'Warning: etcd on host3 has recently exited: killed by a signal' &&
         assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'etcd on host3 has exited 2 times' &&
         run_printed_step host1 journalctl && assert output_contains status=9/KILL &&
@@ -197,7 +198,7 @@ scenario_incident_no_file_descriptors() {
 scenario_incident_restart_breaks_peer_port() {
     append_setting ETCD_LISTEN_PEER_URLS=https://127.0.0.1:2380 host3 &&
         assert exits_with 1 ctl host3 restart --settle 0 --override preflight --reason test && assert output_contains peer-connectivity &&
-        names_cause host1 'port 2380 of host3 are refused' && assert exits_with 3 ctl host1 restart &&
+        names_cause host1 'peer URL .* for host3, which ETCD_LISTEN_PEER_URLS does not cover' && assert exits_with 3 ctl host1 restart &&
         alerts_fire EtcdOperationFailed EtcdMemberSick &&
         sed -i '$d' "$(host_root host3)$(settings_file)" && assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
 }

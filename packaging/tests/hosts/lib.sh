@@ -41,6 +41,10 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/advice.sh"
 # shellcheck source=packaging/tests/hosts/incidents.sh
 . "$lib_directory/incidents.sh"
+# shellcheck source=packaging/tests/hosts/evidence.sh
+. "$lib_directory/evidence.sh"
+# shellcheck source=packaging/tests/hosts/quiet.sh
+. "$lib_directory/quiet.sh"
 # shellcheck source=packaging/tests/hosts/platforms.sh
 . "$lib_directory/platforms.sh"
 # shellcheck source=packaging/tests/hosts/packages.sh

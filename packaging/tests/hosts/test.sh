@@ -20,8 +20,8 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
-                   procedures, advice, incidents, large_database, packages, ansible, runbook or platforms; needs the
-                   Debian layout
+                   procedures, advice, incidents, evidence, quiet, large_database, packages, ansible, runbook or
+                   platforms; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
@@ -54,6 +54,8 @@ all_scenarios() {
     scenarios_in large_database.sh
     scenarios_in advice.sh
     scenarios_in incidents.sh
+    scenarios_in evidence.sh
+    scenarios_in quiet.sh
     scenarios_in guard.sh
     scenarios_in membership.sh
     scenarios_needing_tools
@@ -165,12 +167,12 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|packages|ansible|runbook|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|quiet|packages|ansible|runbook|platforms) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
-    [[ ${selected[*]} != *@(incident_|guard_quorum_)* ]] || require nft strace
+    [[ ${selected[*]} != *@(incident_|evidence_|guard_quorum_)* ]] || require nft strace
     [[ ${selected[*]} != *power_cuts_* ]] || { require mkfs.ext4 && host_disks=ext4; }
     [ "$host_release" != trixie ] || host_packages+=("${container_packages[@]}")
     setup_cluster "$version" "$layout" "$count"

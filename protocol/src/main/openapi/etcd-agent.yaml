@@ -1142,7 +1142,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [disk-free, quota-usage, compaction, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, guard, other-cluster]
+          examples: [differences, disk-free, quota-usage, compaction, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, guard, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
@@ -1394,16 +1394,16 @@ components:
          start-limit, stopped, changed-since-exit, cloned-host, stray-member,
          data-dir-not-set, data-dir-missing, rolled-back,
          wal-inconsistent, wal-corrupt, wal-missing, database-behind-snapshot, data-unreadable, disk-full, disk-failing,
-         database-locked, database-corrupt, corrupt-at-start, suspected-corrupt, port-in-use, address-not-available,
-         certificate-and-key-swapped, no-certificate-for-https, wal-dir-is-mount-point, tls-files,
+         database-locked, database-corrupt, corrupt-at-start, suspected-corrupt, diverged, port-in-use,
+         address-not-available, changed, url-mismatch, no-certificate-for-https, wal-dir-is-mount-point, tls-files,
          name-not-in-initial-cluster, peer-url-not-in-initial-cluster, host-not-found, v2-leftovers, version-too-old,
          removal-applied-twice, removed, initial-cluster-mismatch, peer-url-mismatch, bootstrap-peers-unreachable,
          two-clusters, lost-writes, ca-not-reloaded, cluster-id-mismatch, member-id-mismatch, member-not-started,
          certificate-expired, certificate-authority, certificate-names, tls-rejected, member-stalled, no-quorum,
          quorum-unknown, corrupt, no-space, member-absent, member-flapping,
          clock-drift, peer-unreachable, slow-disk, disk-hung, process-frozen, crashed, cpu-starved, overloaded,
-         slow-network, frequent-elections, memory-limit, open-files, disk-free, certificate-expiry,
-         settings-rejected, crashed-loading-data,
+         slow-network, packet-loss, frequent-elections, memory-limit, open-files, disk-free, certificate-expiry,
+         rejected-connections, repeated-warning, failing-requests, settings-rejected, crashed-loading-data,
          unknown-error, preflight, start-blocked, volume-not-mounted]
 
     RecoveryAdvice:
@@ -1476,6 +1476,12 @@ components:
         clusterKeyId:
           type: string
           description: The fingerprint of the agent's cluster key. Absent if the agent has no usable key.
+        settings:
+          type: object
+          additionalProperties: { type: string }
+          description: |
+            What should be equal on all hosts: guard, backup-interval, and etcd's heartbeat-interval, election-timeout,
+            quota-backend-bytes and client-cert-auth. Absent for an agent before 0.3.0.
 
     OperationRequest:
       type: object

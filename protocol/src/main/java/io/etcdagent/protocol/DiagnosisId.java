@@ -34,11 +34,13 @@ public enum DiagnosisId implements WireEnum {
     DATABASE_CORRUPT,
     CORRUPT_AT_START,
     SUSPECTED_CORRUPT,
+    DIVERGED,
 
     // Binary, settings and addresses
     PORT_IN_USE,
     ADDRESS_NOT_AVAILABLE,
-    CERTIFICATE_AND_KEY_SWAPPED,
+    CHANGED,
+    URL_MISMATCH,
     NO_CERTIFICATE_FOR_HTTPS,
     WAL_DIR_IS_MOUNT_POINT,
     TLS_FILES,
@@ -84,11 +86,15 @@ public enum DiagnosisId implements WireEnum {
     CPU_STARVED,
     OVERLOADED,
     SLOW_NETWORK,
+    PACKET_LOSS,
     FREQUENT_ELECTIONS,
     MEMORY_LIMIT,
     OPEN_FILES,
     DISK_FREE,
     CERTIFICATE_EXPIRY,
+    REJECTED_CONNECTIONS,
+    REPEATED_WARNING,
+    FAILING_REQUESTS,
 
     // Exits without a more specific diagnosis
     SETTINGS_REJECTED,

@@ -2,11 +2,14 @@ package io.etcdagent.systemd;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
  * Reads unit logs with journalctl(1). Every call has a timeout. Reading the journal requires root or membership in the
@@ -25,6 +28,9 @@ public final class Journalctl {
 
     private static final String INVOCATION_FILTER = "_SYSTEMD_INVOCATION_ID=";
     private static final String CURSOR_PREFIX = "-- cursor: ";
+
+    /** The time, the host and the program. The further lines of an entry are indented. */
+    private static final Pattern ENTRY_HEADER = Pattern.compile("(\\d{1,12})\\.\\d+ \\S+ \\S+: ");
 
     private final String program;
     private final Duration timeout;
@@ -65,6 +71,35 @@ public final class Journalctl {
         lines.addAll(Collections.nCopies(maxLines - lines.size(), ""));
         Collections.reverse(lines);
         return lines;
+    }
+
+    /** The first line of a journal entry, with the time at which journald received it. */
+    public record Entry(Instant time, String text) {}
+
+    /** Returns the latest entries that an invocation has logged within a period, newest first. */
+    public List<Entry> recentEntries(String invocationId, Duration period, int maxEntries) throws SystemdException {
+        AtomicInteger count = new AtomicInteger();
+        LineTail lines = new LineTail(maxEntries, line -> count.incrementAndGet() <= maxEntries);
+        // Without --reverse, older versions would print the first entries of the period.
+        read(
+                "invocation " + invocationId,
+                List.of(
+                        "--output=short-unix",
+                        "--reverse",
+                        "--since=-" + period.toSeconds() + "s",
+                        "--lines=" + maxEntries,
+                        INVOCATION_FILTER + invocationId),
+                lines,
+                MAX_TAIL_BYTES);
+        List<Entry> entries = new ArrayList<>();
+        for (String line : lines.lines()) {
+            Matcher header = ENTRY_HEADER.matcher(line);
+            if (header.lookingAt()) {
+                entries.add(new Entry(
+                        Instant.ofEpochSecond(Long.parseLong(header.group(1))), line.substring(header.end())));
+            }
+        }
+        return entries;
     }
 
     /** Returns a follower for the log of an invocation. */

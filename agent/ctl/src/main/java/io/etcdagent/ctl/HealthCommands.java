@@ -17,6 +17,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -74,8 +76,26 @@ final class HealthCommands {
             return ctl.print(ctl.agent().members(), MembersCommand::format);
         }
 
+        /** An agent before 0.3.0 registers no settings. */
+        private static List<String> formatAgentSettings(MembersView view) {
+            List<AgentView> agents = Objects.requireNonNullElse(view.agents(), List.<AgentView>of()).stream()
+                    .filter(agent -> agent.settings() != null)
+                    .sorted(Comparator.comparing(AgentView::memberName))
+                    .toList();
+            Table table = new Table("NAME", "GUARD", "BACKUP INTERVAL", "CLUSTER KEY");
+            agents.forEach(agent -> table.addRow(
+                    agent.memberName(),
+                    agent.setting(AgentView.GUARD).orElse("-"),
+                    agent.setting(AgentView.BACKUP_INTERVAL).orElse("-"),
+                    Objects.requireNonNullElse(agent.clusterKeyId(), "-")));
+            return agents.isEmpty()
+                    ? List.of()
+                    : Stream.concat(Stream.of(""), table.lines().stream()).toList();
+        }
+
         private static List<String> format(MembersView view) {
             List<String> lines = new ArrayList<>(formatMembers(view.members(), view.agents()));
+            lines.addAll(formatAgentSettings(view));
             for (MemberHealth member : view.members()) {
                 String error = member.error();
                 if (error != null) {

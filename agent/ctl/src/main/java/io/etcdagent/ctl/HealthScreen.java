@@ -96,16 +96,21 @@ final class HealthScreen {
             } else {
                 add("  ", cause.message());
             }
-            if (cause.logLine() != null) {
-                add("  ", "etcd's log: " + cause.logLine());
-            }
+            addLogLine(cause);
         }
         if (aboutNode) {
             lines.add("Cluster is " + format(cluster));
         }
-        reasons.stream()
-                .filter(reason -> reason.impact() == Impact.WARNING)
-                .forEach(warning -> add("", Color.YELLOW.apply("Warning: ") + warning.message()));
+        reasons.stream().filter(reason -> reason.impact() == Impact.WARNING).forEach(warning -> {
+            add("", Color.YELLOW.apply("Warning: ") + warning.message());
+            addLogLine(warning);
+        });
+    }
+
+    private void addLogLine(Reason reason) {
+        if (reason.logLine() != null) {
+            add("  ", "etcd's log: " + reason.logLine());
+        }
     }
 
     private static String format(Verdict verdict) {

@@ -18,8 +18,8 @@ final class Normalizer implements UnaryOperator<String> {
     private record Rule(Pattern pattern, String replacement) {}
 
     /** Matches a table that contains IDs or timestamps, or the member rows of a rollout. */
-    private static final Pattern TABLE =
-            Pattern.compile("(?m)^(ID|NAME(?=  +VERDICT)|MEMBER|FILE|LEASE)  .*\\n(\\S+  .*\\n)*|^(  [.>+x-]  .*\\n)+");
+    private static final Pattern TABLE = Pattern.compile(
+            "(?m)^(ID|NAME(?=  +(?:VERDICT|GUARD))|MEMBER|FILE|LEASE)  .*\\n(\\S+  .*\\n)*|^(  [.>+x-]  .*\\n)+");
 
     private static final Pattern COLUMN_GAP = Pattern.compile(" {2,}");
     private static final Set<String> COUNTER_COLUMNS = Set.of("RAFT INDEX", "APPLIED", "REVISION");
@@ -93,8 +93,6 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?m)^  <elapsed>  (snapshot +received|bootstrap +staged) .*\\n", "");
         addRule("(?m)^  > etcd-.*\\n", "");
         addRule("(\\(reported by [^,]+), [^)]+ ago\\)", "$1, <age> ago)");
-        // On a busy machine, etcd mistakes a delayed probe for clock drift.
-        addRule("(?m)^\\nALSO clock-drift: .*\\n(  .*\\n)+", "");
     }
 
     private void addRule(String regex, String replacement) {
@@ -122,7 +120,8 @@ final class Normalizer implements UnaryOperator<String> {
                 .collect(Collectors.toCollection(ArrayList::new));
         String[] headings = rows.get(0);
         int name = List.of(headings).indexOf("NAME");
-        if (name >= 0 && List.of(headings).contains("VERDICT")) {
+        if (name >= 0
+                && (List.of(headings).contains("VERDICT") || List.of(headings).contains("GUARD"))) {
             rows.subList(1, rows.size()).sort(Comparator.comparing(row -> row[name]));
         }
         Table table = new Table();

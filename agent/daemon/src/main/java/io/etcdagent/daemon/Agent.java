@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.observation.cluster.ClusterAccess.CALL_TIMEOUT
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.api.AgentProblems;
 import io.etcdagent.daemon.api.DataApi;
+import io.etcdagent.daemon.api.Differences;
 import io.etcdagent.daemon.api.HealthApi;
 import io.etcdagent.daemon.api.HealthCheck;
 import io.etcdagent.daemon.api.HealthReports;
@@ -28,8 +29,10 @@ import io.etcdagent.daemon.decision.assessment.StoredMembers;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.Diagnostics;
 import io.etcdagent.daemon.decision.diagnosis.DiskReader;
+import io.etcdagent.daemon.decision.diagnosis.EvidenceMonitor;
 import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
+import io.etcdagent.daemon.decision.nextstart.ChangeTracker;
 import io.etcdagent.daemon.decision.nextstart.PendingRestartCheck;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
 import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
@@ -60,17 +63,20 @@ import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.ClusterProbe;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConnectionProbe;
+import io.etcdagent.daemon.observation.cluster.DivergenceDetector;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthReporter;
 import io.etcdagent.daemon.observation.cluster.MemberCache;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.OwnAddresses;
 import io.etcdagent.daemon.observation.cluster.PeerDialer;
 import io.etcdagent.daemon.observation.cluster.RecentEvents;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
 import io.etcdagent.daemon.observation.resources.LinkProbe;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
+import io.etcdagent.daemon.observation.resources.PeerStreams;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.Coordination;
@@ -157,12 +163,14 @@ public final class Agent implements AutoCloseable {
     private final AgentRegistry registry;
     private final OtherClusterDetector otherClusters;
 
+    private final DivergenceDetector divergence;
     private final NodeMonitor nodeMonitor;
     private final DiskSpaceReports diskSpace;
 
     // Decisions
     private final PendingRestartCheck pendingRestart;
     private final PreflightMonitor preflightMonitor;
+    private final EvidenceMonitor evidence;
     private final ReplacementServices replacement;
     private final HostAssessor assessor;
     private final DiagnosisMonitor diagnoses;
@@ -211,6 +219,7 @@ public final class Agent implements AutoCloseable {
                 cluster::switchTo,
                 members -> cluster.preview(members, rollbacks::publishedLosses),
                 time);
+        divergence = new DivergenceDetector(connections, config.stateDirectory(), time);
         nodeMonitor = newNodeMonitor();
         diskSpace = new DiskSpaceReports(
                 cluster.sharedState(),
@@ -228,6 +237,11 @@ public final class Agent implements AutoCloseable {
                 () -> runPreflight(latestView()),
                 () -> pendingRestart.check(cluster.health().runningUnit()),
                 cluster::latestView,
+                time);
+        evidence = new EvidenceMonitor(
+                new ChangeTracker(this::readNextStart, pendingRestart, config.stateDirectory(), time),
+                host.unit(),
+                identity,
                 time);
         replacement = newReplacementServices();
         assessor = newAssessor();
@@ -256,6 +270,8 @@ public final class Agent implements AutoCloseable {
     // ---- lifecycle ----
 
     public void start() {
+        divergence.start();
+        evidence.start();
         cluster.health().start(healthCheck);
         cluster.sharedState().start();
         otherClusters.start();
@@ -293,6 +309,8 @@ public final class Agent implements AutoCloseable {
         otherClusters.close();
         cluster.sharedState().close();
         cluster.health().close();
+        evidence.close();
+        divergence.close();
     }
 
     // ---- observation ----
@@ -334,7 +352,11 @@ public final class Agent implements AutoCloseable {
                         hostName,
                         host.identity().agentVersion(),
                         startedAt,
-                        host.clusterKey().find().map(ClusterKey::id).orElse(null)));
+                        host.clusterKey().find().map(ClusterKey::id).orElse(null),
+                        Differences.localSettings(
+                                settings(),
+                                host.unit().isGuarded(),
+                                config.backups().interval())));
         return new AgentRegistry(cluster.sharedState(), keys, CALL_TIMEOUT, registration, time);
     }
 
@@ -465,7 +487,14 @@ public final class Agent implements AutoCloseable {
                 keys,
                 coordination,
                 new MemberLifecycle(
-                        localEtcd, observer, diagnoses, connections, coordination, config.verifyTimeout(), time),
+                        localEtcd,
+                        observer,
+                        diagnoses,
+                        connections,
+                        new PeerStreams.Measured(platform.network().tcp(), nodeMonitor, time),
+                        coordination,
+                        config.verifyTimeout(),
+                        time),
                 new GateCheck(localEtcd, observer, coordination),
                 new HookRunner(host.hooks(), config.hookTimeout()));
     }
@@ -558,20 +587,20 @@ public final class Agent implements AutoCloseable {
     }
 
     private HealthCheck newHealthCheck() {
+        PeerDialer dialer = new PeerDialer(this::settings, platform.network(), time);
         return new HealthCheck(
                 cluster,
                 rollbacks,
                 otherClusters,
+                divergence,
                 new ConnectionProbe(
-                        connections,
-                        host.tls(),
-                        new PeerDialer(this::settings, platform.network(), time),
-                        host.probeExecutor(),
-                        time),
+                        connections, host.tls(), dialer, platform.network().tcp(), host.probeExecutor(), time),
+                new OwnAddresses(this::settings, connections, dialer, platform.network(), time),
                 new LinkProbe(platform.network().newHttpClient(host.tls(), time::nanos), host.probeExecutor(), time),
                 new RecentEvents(host.unit()),
                 nodeMonitor,
                 preflightMonitor,
+                evidence,
                 diagnoses,
                 findings,
                 operations,
@@ -586,6 +615,7 @@ public final class Agent implements AutoCloseable {
                 cluster,
                 diagnoses,
                 new LocalChecks(nodeMonitor, preflightMonitor, backups, guard),
+                new Differences(registry, cluster.sharedState(), keys),
                 new AgentProblems(identity, host.tls(), host.listenerError(), invalidValues, rollbacks),
                 otherClusters,
                 operations,

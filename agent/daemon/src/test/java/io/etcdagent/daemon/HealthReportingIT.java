@@ -107,7 +107,7 @@ final class HealthReportingIT {
 
         DiagnosisReport report = awaitPrimaryFinding(victim, "killed");
         assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.findings().get(0).recovery());
-        assertTrue(report.findings().get(0).diagnosis().contains(victim.name() + " ("), report.toString());
+        assertTrue(report.findings().get(0).diagnosis().startsWith(victim.name() + " is down"), report.toString());
         Await.until(
                 "the peer is healthy and reports at most an unreachable peer",
                 TIMEOUT,

@@ -31,6 +31,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -72,7 +73,7 @@ final class KeySpaceFuzzTest {
     enum Target {
         DISRUPTION(KEYS.disruption(), Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, NOW)),
         LOCK(KEYS.restartLockQueue() + "1", Samples.disruption("op-1", OperationKind.RESTART, Phase.QUEUE, NOW)),
-        AGENT(KEYS.agents() + "a1", new AgentView("a1", "m1", "h1", "0.1.0", NOW, "5e1f")),
+        AGENT(KEYS.agents() + "a1", new AgentView("a1", "m1", "h1", "0.1.0", NOW, "5e1f", Map.of("guard", "on"))),
         ROLLOUT(KEYS.rollout("r1"), StoredRollouts.sample("r1")),
         UPGRADE(KEYS.rollout("r1"), StoredRollouts.upgradeSample("r1")),
         HOST_CHECK(KEYS.hostCheckRequest(), new HostChecks.SignedValue("request", "5e1f")),
@@ -84,7 +85,16 @@ final class KeySpaceFuzzTest {
         DISK_SPACE(KEYS.diskSpaceReports() + "a1", new Report(1)),
         FINDING(
                 KEYS.findings() + "a1",
-                new FindingExchange.Published("down", List.of("b2"), 1, "wiped", "recover", 1, "host1")),
+                new FindingExchange.Published(
+                        "down",
+                        List.of("b2"),
+                        1,
+                        "wiped",
+                        "recover",
+                        1,
+                        "host1",
+                        List.of("ETCD_NAME"),
+                        List.of(new FindingExchange.Entry("changed", List.of(), 0, "", "none", List.of("unit:"))))),
         LATEST_BACKUP(KEYS.latestBackup(), new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
         BACKUP_CLAIM(KEYS.backupClaim(), new BackupClaim("a1", NOW)),
         REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, "c0"));

@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -76,6 +77,9 @@ final class Samples {
     }
 
     private static Object value(Type type, boolean full) {
+        if (type instanceof ParameterizedType map && map.getRawType().equals(Map.class)) {
+            return full ? Map.of("key", value(map.getActualTypeArguments()[1], true)) : Map.of();
+        }
         if (type instanceof ParameterizedType list) {
             return full ? List.of(value(list.getActualTypeArguments()[0], true)) : List.of();
         }

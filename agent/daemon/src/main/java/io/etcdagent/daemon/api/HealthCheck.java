@@ -2,6 +2,7 @@ package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
+import io.etcdagent.daemon.decision.diagnosis.EvidenceMonitor;
 import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
@@ -10,10 +11,12 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConnectionProbe;
+import io.etcdagent.daemon.observation.cluster.DivergenceDetector;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.cluster.OwnAddresses;
 import io.etcdagent.daemon.observation.cluster.RecentEvents;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.LinkProbe;
@@ -33,11 +36,14 @@ public record HealthCheck(
         ClusterAccess cluster,
         RollbackDetector rollbacks,
         OtherClusterDetector otherClusters,
+        DivergenceDetector divergence,
         ConnectionProbe connections,
+        OwnAddresses addresses,
         LinkProbe links,
         RecentEvents events,
         NodeMonitor node,
         PreflightMonitor preflight,
+        EvidenceMonitor evidence,
         DiagnosisMonitor diagnoses,
         FindingExchange findings,
         Operations operations,
@@ -58,11 +64,16 @@ public record HealthCheck(
         switchToRestoredCluster(view);
 
         // What is wrong with the members? Each source may use the findings of the earlier ones.
+        view = divergence.apply(view);
         view = connections.apply(view, unit, onDemand);
         view = links.apply(view, onDemand);
         view = events.apply(view, unit, disruption());
         view = view.withFindings(hostFindings(view));
-        view = findings.annotate(view, diagnoses.findCurrent(probed.withCluster(view), intent));
+        view = addresses.apply(findings.addReported(view), unit);
+
+        // Why? What has changed, what does etcd say, and what do its data and its last exit show?
+        view = evidence.apply(view, unit, intent, onDemand);
+        view = findings.publish(view, diagnoses.findCurrent(probed.withCluster(view), intent));
 
         preflight.onHealthCheck(view, unit);
         HealthObservation result = probed.withCluster(guard.track(view, disruption()));
@@ -81,14 +92,16 @@ public record HealthCheck(
 
     /**
      * Returns what was measured on this host. A failed connection of the agent explains one of etcd, and so does
-     * data for which the peers reject etcd.
+     * data for which the peers reject etcd. An alarm explains failing requests.
      */
     private List<Finding> hostFindings(ClusterView view) {
         boolean explained = view.findings().stream().anyMatch(Finding::isOutboundFailure)
                 || preflight.latestReport().has(PreflightFinding.Kind.WRONG_DATA);
         return Stream.concat(
                         node.findings().stream()
-                                .filter(finding -> !explained || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT),
+                                .filter(finding -> !explained || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT)
+                                .filter(finding ->
+                                        view.alarms().isEmpty() || finding.symptom() != Symptom.FAILING_REQUESTS),
                         preflight.findings(view))
                 .toList();
     }

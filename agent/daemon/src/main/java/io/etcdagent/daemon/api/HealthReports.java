@@ -48,6 +48,7 @@ public record HealthReports(
         ClusterAccess cluster,
         DiagnosisMonitor diagnoses,
         LocalChecks localChecks,
+        Differences differences,
         AgentProblems agentProblems,
         OtherClusterDetector otherClusters,
         Operations operations,
@@ -115,8 +116,13 @@ public record HealthReports(
                 record.map(LockApi::toView).orElse(null),
                 rollout,
                 warning.orElse(null),
-                // That check is added only here, because the verdicts already account for it.
-                Stream.concat(checks.stream(), otherClusters.check().stream()).toList(),
+                // The verdicts already account for another cluster. During a rollout, the hosts are expected to differ.
+                Stream.of(
+                                checks.stream(),
+                                otherClusters.check().stream(),
+                                differences.check(view).filter(check -> rollout == null).stream())
+                        .flatMap(stream -> stream)
+                        .toList(),
                 nextSteps(report, plan(observation, report, diagnosed), problems, findings, rollout));
     }
 

@@ -362,6 +362,7 @@ public final class Backups implements AutoCloseable {
         return cluster.observations().stream()
                 .filter(observation -> !observation.member().learner()
                         && cluster.isServing(observation.member())
+                        && !cluster.isDiverged(observation.member())
                         && (cluster.dataLoss()
                                         .claims()
                                         .containsKey(observation.member().id())
@@ -542,6 +543,10 @@ public final class Backups implements AutoCloseable {
                 && rank(view, Optional.empty()).isEmpty()) {
             throw new SnapshotException(localNode.label() + " was rolled back and may lack acknowledged writes."
                     + " To save its data anyway, run: etcd-agentctl snapshot FILE");
+        }
+        if (view.localMember().filter(view::isDiverged).isPresent()) {
+            throw new SnapshotException("The data of " + localNode.label()
+                    + " differs from that of the other members. Take the backup on one of their hosts.");
         }
         Backup backup;
         try {

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.resources.PeerStreams;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -43,6 +44,7 @@ public final class MemberLifecycle {
     private final ClusterObserver observer;
     private final Advisor advisor;
     private final EtcdConnections connections;
+    private final PeerStreams peerStreams;
     private final EtcdStarter starter;
     private final Duration verifyTimeout;
     private final Time time;
@@ -52,6 +54,7 @@ public final class MemberLifecycle {
             ClusterObserver observer,
             Advisor advisor,
             EtcdConnections connections,
+            PeerStreams peerStreams,
             Coordination coordination,
             Duration verifyTimeout,
             Time time) {
@@ -59,6 +62,7 @@ public final class MemberLifecycle {
         this.observer = observer;
         this.advisor = advisor;
         this.connections = connections;
+        this.peerStreams = peerStreams;
 
         this.starter = new EtcdStarter(localEtcd, coordination.store());
         this.verifyTimeout = verifyTimeout;
@@ -224,8 +228,8 @@ public final class MemberLifecycle {
             return OperationResult.unfinished(notice).withGates(failedGates);
         }
         if (failedGates.isEmpty()) {
-            failedGates = Gate.failed(List.of(PeerConnectivityGate.afterStart(
-                    localEtcd.latestView(), GateId.findAll(run.checkpoint().overrides()))));
+            failedGates = Gate.failed(
+                    List.of(checkPeers(GateId.findAll(run.checkpoint().overrides()))));
         }
         OperationResult result;
         if (!failedGates.isEmpty()) {
@@ -241,6 +245,11 @@ public final class MemberLifecycle {
             result = OperationResult.of(OperationState.FAILED, notice.withDetails(priorFailures));
         }
         return finish(run, result);
+    }
+
+    private GateView checkPeers(Set<GateId> overrides) throws InterruptedException {
+        ClusterView view = localEtcd.latestView();
+        return PeerConnectivityGate.afterStart(view, peerStreams.findUnreached(view), overrides);
     }
 
     private OperationResult holdDown(OperationRun run, UnsafeStartException cause, List<String> priorFailures) {

@@ -168,7 +168,9 @@ class OpenApiTest {
 
     private static String expectedSchema(Type type) {
         if (type instanceof ParameterizedType list) {
-            return "array of " + expectedSchema(list.getActualTypeArguments()[0]);
+            return list.getRawType().equals(Map.class)
+                    ? "object"
+                    : "array of " + expectedSchema(list.getActualTypeArguments()[0]);
         }
         return switch (type.getTypeName()) {
             case "java.lang.String" -> "string";

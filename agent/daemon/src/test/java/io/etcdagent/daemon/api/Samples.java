@@ -37,6 +37,7 @@ import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 
 /** Sample messages. */
@@ -57,8 +58,8 @@ public final class Samples {
             List.of(new BackupView("etcd-20261123T030000Z-r41.db", TIME, 41, 20_512, false)),
             new BackupTask(TIME, OperationState.RUNNING, "creating a backup"),
             null);
-    private static final List<AgentView> AGENTS =
-            List.of(new AgentView("7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, "3f1c9a0e5b7d2c48"));
+    private static final List<AgentView> AGENTS = List.of(new AgentView(
+            "7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, "3f1c9a0e5b7d2c48", Map.of("guard", "on")));
     static final GatesReport GATES = new GatesReport("7c37f7dc10558fae", "etcd-1", false, List.of(FAILED_GATE));
     static final String LOG_LINE = "panic: tocommit(61) is out of range";
     static final DiagnosisReport DIAGNOSIS = new DiagnosisReport(

@@ -85,7 +85,19 @@ class BackupFilesTest {
                     }
                     case "status" ->
                         new MemberStatus(
-                                new ClusterId(1), memberId, "3.5.9", memberId, false, 1, 1, 1, 1, 1, List.of(), false);
+                                new ClusterId(1),
+                                memberId,
+                                "3.5.9",
+                                memberId,
+                                false,
+                                1,
+                                1,
+                                1,
+                                1,
+                                1,
+                                1,
+                                List.of(),
+                                false);
                     case "members" ->
                         new MemberList(
                                 new ClusterId(1), List.of(new Member(memberId, "m1", List.of(), List.of(), false)));

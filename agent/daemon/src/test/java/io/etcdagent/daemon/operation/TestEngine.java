@@ -89,7 +89,8 @@ public final class TestEngine {
                 new RestartLock(etcd, EngineFixture.KEYS, time, Duration.ofSeconds(30), fixture.callTimeout()),
                 new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
                 store);
-        this.lifecycle = new MemberLifecycle(localEtcd, observer, ADVISOR, connections, coordination, TIMEOUT, time);
+        this.lifecycle = new MemberLifecycle(
+                localEtcd, observer, ADVISOR, connections, view -> List.of(), coordination, TIMEOUT, time);
     }
 
     TestEngine withHooks(Hooks hooks) {

@@ -69,6 +69,7 @@ record EtcdServer(EtcdNode node, Scheduler scheduler, Raft raft) {
                 data.lastTerm(),
                 index,
                 index,
+                data.revision(),
                 data.dbSize(),
                 data.dbSizeInUse(),
                 errors.toList(),

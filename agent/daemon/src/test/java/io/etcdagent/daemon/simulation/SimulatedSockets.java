@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Network;
 import io.etcdagent.daemon.etcd.client.PeerListener;
+import io.etcdagent.daemon.etcd.client.TcpStatistics;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
@@ -73,9 +74,34 @@ final class SimulatedSockets extends Network {
             }
 
             @Override
-            public Duration probe(URI endpoint, String path, Duration timeout) throws ProbeException {
+            public ProbeResponse probe(URI endpoint, String path, int padding, Duration timeout) throws ProbeException {
                 connect(endpoint, timeout);
-                return Duration.ZERO;
+                return new ProbeResponse(Duration.ZERO, "HTTP/1.0 200 OK");
+            }
+        };
+    }
+
+    /** A simulated link loses all packets or none, and a simulated etcd can connect wherever its host can. */
+    @Override
+    public TcpStatistics tcp() {
+        return new TcpStatistics() {
+            @Override
+            public Segments segments() {
+                return Segments.NONE;
+            }
+
+            @Override
+            public int countUnanswered(URI url, int connections) {
+                if (etcd.isConnected(host, url.getHost())) {
+                    return 0;
+                }
+                scheduler.sleep(FIRST_ANSWER, "connect to", url);
+                return connections;
+            }
+
+            @Override
+            public long countEstablished(URI url) {
+                return etcd.isConnected(host, url.getHost()) ? 4 : 0;
             }
         };
     }

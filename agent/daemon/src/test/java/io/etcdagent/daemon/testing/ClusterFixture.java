@@ -93,6 +93,7 @@ public final class ClusterFixture {
                     7,
                     committed,
                     applied,
+                    applied,
                     dbSize,
                     dbSizeInUse,
                     errors,

@@ -92,8 +92,8 @@ public final class TestConnections implements EtcdConnections {
     }
 
     @Override
-    public void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {
-        connections.checkNewConnection(endpoint, timeout);
+    public void checkNewConnection(URI endpoint, int padding, Duration timeout) throws EtcdException {
+        connections.checkNewConnection(endpoint, padding, timeout);
     }
 
     public EtcdConnection to(EtcdProcess member) {

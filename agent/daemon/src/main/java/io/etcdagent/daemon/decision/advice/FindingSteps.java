@@ -69,6 +69,35 @@ public final class FindingSteps {
             case FROZEN -> List.of(there("To resume it", "systemctl kill -s CONT " + unit));
             case DISK_HUNG ->
                 List.of(there("etcd resumes when its disk does. To see the kernel's errors", "dmesg -T | tail -50"));
+            case DIVERGED -> List.of(there(NextStep.findCause().withPurpose("To see how to replace its data")));
+            case DIVERGED_WITHOUT_MAJORITY ->
+                List.of(
+                        NextStep.manual(
+                                "Bring back any member that is down, to get a majority. Otherwise, compare the keys with etcdctl get --consistency=s, and rebuild from the member that you want to keep"));
+            case CLIENT_URL_MISMATCH, CLIENT_URL_LOOPBACK, PEER_URL_MISMATCH ->
+                List.of(there(
+                        "Correct the setting, and restart etcd. To see where it is set", "etcd-agent --check-config"));
+            case CHANGED -> List.of(there(NextStep.findCause().withPurpose("To see the change and etcd's error")));
+            case REJECTS_CONNECTIONS ->
+                List.of(there(
+                        "Correct the side that connects. To see its address",
+                        "journalctl -u " + unit + " -n 5 -g rejected"));
+            case REPEATED_WARNING -> List.of(there("To read etcd's log", commands.log()));
+            case FAILING_REQUESTS ->
+                List.of(NextStep.manual("Find the client that logs this error, and correct its requests"));
+            case CLOCK_SKEW -> List.of(there("To check the time synchronization", "timedatectl"));
+            case PACKET_LOSS ->
+                moveLeaderAnd(at(
+                        List.of(finding.member()),
+                        new NextStep(
+                                "Repair the link. To measure it",
+                                "for host in " + peerHosts() + "; do ping -c 20 $host; done")));
+            case LARGE_PACKETS_LOST ->
+                List.of(at(
+                        List.of(finding.member()),
+                        new NextStep(
+                                "Correct the MTU on that path. To test it",
+                                "for host in " + peerHosts() + "; do ping -c 3 -s 4000 $host; done")));
             case CERTIFICATE_UNUSABLE ->
                 List.of(fixFiles("Install a certificate and its key that etcd's user can read"));
             case CERTIFICATE_EXPIRED -> List.of(fixFiles("Check the clocks, then renew the certificate"));
@@ -78,17 +107,15 @@ public final class FindingSteps {
                 List.of(
                         fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
                         NextStep.manual(HealthChecks.CA_ROTATION_GUIDE).optional());
-            case CA_NOT_RELOADED ->
-                List.of(NextStep.manual(
-                        "Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE));
-            case NOT_TLS -> List.of(there("To compare the listen and advertise URLs", "etcd-agent --check-config"));
+            case CA_NOT_RELOADED -> restoreCa();
+            case NOT_TLS, NOT_A_PEER_PORT ->
+                List.of(there("To compare the listen and advertise URLs", "etcd-agent --check-config"));
             case HOST_NOT_FOUND ->
                 List.of(at(
                         List.of(finding.member()),
                         new NextStep("Correct DNS or /etc/hosts. To test the result", "getent hosts " + peerHosts())));
             case UNREACHABLE, REFUSED, NO_RESPONSE -> openPort();
-            case ETCD_CANNOT_CONNECT ->
-                restartIfCutOff(there("To look for HTTPS_PROXY, HTTP_PROXY and IPAddressDeny=", commands.settings()));
+            case ETCD_CANNOT_CONNECT -> restartIfCutOff(there("To read etcd's own error", commands.log()));
             case DISCONNECTED ->
                 List.of(
                         NextStep.manual(
@@ -136,6 +163,17 @@ public final class FindingSteps {
                                 .optional());
     }
 
+    /** An agent whose CA has changed can reach no member, and so cannot publish that. */
+    private List<NextStep> restoreCa() {
+        NextStep restore =
+                NextStep.manual("Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE);
+        return finding.isReported()
+                        || cluster.localId().filter(finding.peers()::contains).isPresent()
+                        || finding.peers().size() > 1
+                ? List.of(restore)
+                : List.of(there(NextStep.findCause().withPurpose("To see what has changed")), restore.optional());
+    }
+
     private NextStep fixFiles(String fix) {
         return there(fix + "; etcd needs no restart. To list the files", "etcd-agent --check-config");
     }
@@ -174,7 +212,8 @@ public final class FindingSteps {
         return cluster.statusByMember().keySet().stream()
                 .filter(member -> !leader.isEmpty()
                         && !member.learner()
-                        && cluster.findingsAbout(member).isEmpty())
+                        && cluster.findingsAbout(member).stream()
+                                .allMatch(other -> other.symptom().isEvidence()))
                 .filter(member -> !cluster.rolledBackMembers().containsKey(member.id()))
                 .min(Comparator.comparing(member -> !cluster.isServing(member)))
                 .map(voter -> List.of(

@@ -42,6 +42,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -80,6 +81,7 @@ public final class RepairPlanner {
         CORRUPT(planner -> planner.hasAlarm(Alarm.Type.CORRUPT), RepairPlanner::resolveCorruption),
         NOSPACE(planner -> planner.hasAlarm(Alarm.Type.NOSPACE), RepairPlanner::freeSpace),
         LOST_WRITES(RepairPlanner::hasLostWrites, RepairPlanner::resolveLostWrites),
+        DIVERGED_QUORUM(RepairPlanner::dependsOnDivergedVoter, RepairPlanner::keepIntactData),
         MAINTENANCE_ELSEWHERE(planner -> planner.otherRecord().isPresent(), RepairPlanner::awaitOtherHost),
         JOINING_MEMBER(planner -> planner.joiningMember().isPresent(), RepairPlanner::resolveJoiningMember),
         NEEDS_REPLACEMENT(RepairPlanner::needsReplacement, RepairPlanner::replace),
@@ -102,6 +104,18 @@ public final class RepairPlanner {
             this.plan = plan;
         }
     }
+
+    /** These situations are more urgent than a change, or show that it is part of a procedure. */
+    private static final Set<Row> WITHOUT_UNDO = Set.of(
+            Row.OPERATION_RUNNING,
+            Row.NO_UNIT,
+            Row.SPLIT,
+            Row.RESTORED_CLUSTER,
+            Row.NOT_EXAMINED,
+            Row.CHANGED_PEER_URL,
+            Row.BOOTSTRAP_LOOP,
+            Row.CORRUPT,
+            Row.LOST_WRITES);
 
     record Selection(Row row, Plan plan) {}
 
@@ -127,6 +141,12 @@ public final class RepairPlanner {
         RepairPlanner planner = new RepairPlanner(state, gates);
         Selection selection = planner.select();
         Plan plan = selection.plan();
+        if (!WITHOUT_UNDO.contains(selection.row())) {
+            Optional<Plan> undo = UndoPlanner.plan(state, gates, plan);
+            if (undo.isPresent()) {
+                return undo.get();
+            }
+        }
         return state.examined() && planner.hasRemedy(Urgency.BEFORE_RETRY) && selection.row() != Row.AGENT_REJECTED
                 ? planner.fixHost().or(plan.steps())
                 : plan;
@@ -245,9 +265,19 @@ public final class RepairPlanner {
                 .findFirst();
     }
 
-    private Plan fix(Finding finding) {
+    /** A change on the host at the other end outranks a symptom. That host has a plan of its own, unless it points here. */
+    private Plan fix(Finding symptom) {
+        Finding finding = target.findings().stream()
+                .filter(other ->
+                        other.symptom() == Symptom.CHANGED && other.isReported() && symptom.involves(other.member()))
+                .filter(other -> target.localChange().isEmpty() && symptom.action() == RepairAction.NONE)
+                .findFirst()
+                .orElse(symptom);
+        boolean elsewhere = finding.symptom() == Symptom.DOWN
+                || finding.symptom() == Symptom.CHANGED
+                || finding.symptom() == Symptom.DIVERGED;
         return Plan.of(
-                finding.symptom() == Symptom.DOWN ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
+                elsewhere ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
                 FindingSteps.of(finding, state.cluster(), commands, state.host().config()));
     }
 
@@ -519,6 +549,7 @@ public final class RepairPlanner {
                     .onlyIf(Condition.QUORUM_LOST));
         }
         Optional<Member> latest = target.statusByMember().entrySet().stream()
+                .filter(entry -> !target.isDiverged(entry.getKey()))
                 .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) ->
                                 -entry.getValue().raftIndex())
                         .thenComparing(entry -> entry.getKey().id()))
@@ -609,7 +640,9 @@ public final class RepairPlanner {
     /** Also true if the rolled-back voters cannot be replaced, because the quorum depends on them. */
     private boolean hasLostWrites() {
         List<Member> serving = target.servingVoters();
-        long intact = serving.stream().filter(target::isHealthy).count();
+        long intact = serving.stream()
+                .filter(voter -> !target.rolledBackMembers().containsKey(voter.id()))
+                .count();
         return target.dataLoss().cluster().isPresent() || (intact < serving.size() && intact < quorumSize());
     }
 
@@ -651,6 +684,29 @@ public final class RepairPlanner {
                         .optional(),
                 Steps.dryRun(Steps.rebuild("Once those members are stopped, run on this host", Optional.empty()))
                         .optional());
+    }
+
+    /** No member can then be replaced. */
+    private boolean dependsOnDivergedVoter() {
+        List<Member> serving = target.servingVoters();
+        long intact =
+                serving.stream().filter(voter -> !target.isDiverged(voter)).count();
+        return intact > 0 && intact < serving.size() && intact < quorumSize();
+    }
+
+    private Plan keepIntactData() {
+        Map<Boolean, List<Member>> byDivergence =
+                target.servingVoters().stream().collect(Collectors.partitioningBy(target::isDiverged));
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
+                NextStep.manual(
+                        "The quorum depends on a member whose data differs. Bring back the missing voters with their data"),
+                new NextStep("If that data is lost, begin an outage", commands.stop())
+                        .on(hosts(byDivergence.getOrDefault(true, List.of())))
+                        .onlyIf(Condition.QUORUM_LOST),
+                Steps.dryRun(Steps.rebuild("Then", Optional.empty()))
+                        .on(byDivergence.getOrDefault(false, List.of()).get(0).hostName())
+                        .onlyIf(Condition.QUORUM_LOST));
     }
 
     // The disruption record
@@ -806,9 +862,10 @@ public final class RepairPlanner {
         }
         // The gates of the recovery show that the quorum does not depend on this member, however it is stopped.
         String stop = gates.stop().isEmpty() ? "etcd-agentctl stop" : commands.stop();
+        NextStep step = new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command());
         Plan plan = Plan.of(
                         RepairAction.STOP,
-                        new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command()))
+                        state.member().filter(target::isDiverged).isPresent() ? withConsent(step) : step)
                 .unlessRefusedBy(gates.recoverAfterStop());
         return state.data() == Data.ROLLED_BACK
                 ? plan.or(Steps.ACCEPT_ROLLBACK.withPurpose("If the restore was intended"))

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
@@ -30,6 +31,7 @@ import java.util.Optional;
  * @param cause the diagnosis, as a sentence
  * @param failure the diagnosis, if it is one of the catalog or the preflight rather than a finding of {@code cluster}
  * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
+ * @param settingsInError the settings that etcd's error or the preflight is about, unless the data is the cause
  */
 public record Assessment(
         Host host,
@@ -49,7 +51,8 @@ public record Assessment(
         boolean peerUrlTaken,
         String cause,
         Optional<DiagnosisId> failure,
-        Optional<String> logLine) {
+        Optional<String> logLine,
+        List<ConfigItem> settingsInError) {
 
     /**
      * What is needed to spell commands for this host.

@@ -51,6 +51,10 @@ public record DataInspector(
         if (target.quorum() != Quorum.SERVING) {
             return UniqueWrites.possible("they cannot be compared without a quorum");
         }
+        if (target.localMember().filter(target::isDiverged).isPresent()) {
+            // A transaction can have succeeded on this member alone.
+            return UniqueWrites.possible("its data differs from theirs");
+        }
         if (target.localMember().filter(target::isServing).isPresent()) {
             return UniqueWrites.NONE;
         }

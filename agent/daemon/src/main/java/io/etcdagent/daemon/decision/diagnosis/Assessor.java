@@ -11,6 +11,7 @@ import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.diagnosis.Diagnosis.Match;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.StartSafety;
@@ -20,6 +21,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.NextStep;
@@ -82,7 +84,21 @@ final class Assessor {
                         .map(Match::failure)
                         .filter(failure -> failure.kind() != Failure.Kind.FINDING)
                         .map(Failure::id),
-                matches.stream().findFirst().flatMap(Match::line));
+                matches.stream().findFirst().flatMap(Match::line),
+                data == Data.USABLE || data == Data.UNKNOWN ? assessor.settingsInError() : List.of());
+    }
+
+    /** These are only shown. The preflight says which file it is where etcd does not. */
+    private List<ConfigItem> settingsInError() {
+        Stream<String> errors = Stream.concat(
+                matches.stream().filter(Match::canExplainExit).flatMap(match -> match.line().stream()),
+                context.preflight().restartBlockers().stream().map(PreflightFinding::message));
+        return errors.flatMap(error ->
+                        evidence.localConfig().map(config -> config.settings().findMentioned(error)).stream())
+                .filter(names -> !names.isEmpty())
+                .findFirst()
+                .map(names -> names.stream().map(ConfigItem::setting).toList())
+                .orElse(List.of());
     }
 
     private Optional<ConfiguredMember.Membership> lookUp() {
@@ -181,6 +197,9 @@ final class Assessor {
         }
         if (DiskEvidence.rolledBack(evidence).isMet()) {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
+        }
+        if (evidence.localMember().filter(evidence.cluster()::isDiverged).isPresent()) {
+            return Data.DAMAGED;
         }
         // In a restart loop, the log may be that of an invocation that has not exited yet.
         boolean mayBeRemoved = evidence.cluster().members().isEmpty()

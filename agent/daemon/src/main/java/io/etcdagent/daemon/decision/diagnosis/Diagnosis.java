@@ -145,7 +145,9 @@ final class Diagnosis {
         List<Match> matches = new ArrayList<>(failures);
         matches.removeIf(match -> fault.isPresent() && match.failure().kind() == Kind.SYMPTOM);
         for (Finding finding : cluster.findings()) {
-            if (finding.symptom() != Symptom.DOWN && !finding.is(Symptom.Category.WARNING)) {
+            if (finding.symptom() != Symptom.DOWN
+                    && (!finding.is(Symptom.Category.WARNING)
+                            || (finding.symptom().isEvidence() && !finding.isReported()))) {
                 int position = fault.equals(Optional.of(finding))
                         ? (int) matches.stream()
                                 .takeWhile(match -> match.failure().severity() == Severity.FATAL
@@ -153,7 +155,14 @@ final class Diagnosis {
                                 .count()
                         : matches.size();
                 matches.add(
-                        position, new Match(FailureCatalog.of(finding, cluster), Optional.empty(), List.of(), true));
+                        position,
+                        new Match(
+                                FailureCatalog.of(finding, cluster),
+                                finding.clues().logLine(),
+                                finding.clues().details().stream()
+                                        .map(ConditionResult::met)
+                                        .toList(),
+                                true));
             }
         }
         return matches;

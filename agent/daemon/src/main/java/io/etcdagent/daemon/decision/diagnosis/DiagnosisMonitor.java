@@ -189,7 +189,8 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                         view.otherClusters(),
                         view.absences().keySet(),
                         cluster.sharedState().disruption().state().getClass(),
-                        view.localFault().map(Finding::symptom)));
+                        view.localFault().map(Finding::symptom),
+                        view.localChange().map(change -> List.of(change.clues().items(), change.action()))));
     }
 
     /** All states of a restart loop count as one. */

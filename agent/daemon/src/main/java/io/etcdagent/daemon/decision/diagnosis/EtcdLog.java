@@ -25,6 +25,9 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous) {
             Pattern.compile("^goroutine \\d+ \\[|^created by |^\\s*\\S+\\.go:\\d+(?: \\+0x[0-9a-f]+)?$"
                     + "|^[\\w./*()-]+\\((?:0x|\\{|\\.\\.\\.|\\)|[0-9a-fx?, ]+\\)).*$");
 
+    /** The last field of a fatal error in JSON, which is longer than the rest and says nothing to an operator. */
+    private static final Pattern STACK_TRACE_FIELD = Pattern.compile(",\"stacktrace\":\"[^\"]*+\"}$");
+
     /** The message that systemd logs when it restarts a unit automatically (src/core/service.c). */
     private static final Pattern AUTO_RESTART = Pattern.compile(
             "\\S+\\.service: (?:Scheduled restart job, |Service hold-off time over, scheduling restart)");
@@ -37,14 +40,20 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous) {
 
     /** Parses lines as they were read from the journal or from a log file. */
     static List<LogLine> parse(List<String> lines) {
-        return LogLine.dropContinuations(lines).stream()
-                .map(line -> LogLine.parse(sanitize(line)))
-                .toList();
+        return LogLine.dropContinuations(lines).stream().map(EtcdLog::parseLine).toList();
+    }
+
+    static LogLine parseLine(String line) {
+        return LogLine.parse(sanitize(line));
     }
 
     private static String sanitize(String line) {
         return UNSAFE_CHARACTERS
-                .matcher(WHITESPACE.matcher(EtcdOutput.redactSettings(line)).replaceAll(" "))
+                .matcher(WHITESPACE
+                        .matcher(STACK_TRACE_FIELD
+                                .matcher(EtcdOutput.redactSettings(line))
+                                .replaceFirst("}"))
+                        .replaceAll(" "))
                 .replaceAll("?");
     }
 

@@ -231,12 +231,6 @@ record Evidence(
         return descriptions.isEmpty() ? ConditionResult.unmet(noMatchMessage) : ConditionResult.met(descriptions + ".");
     }
 
-    ConditionResult otherMemberNotServing() {
-        return anyMember(
-                member -> isLocal(member) ? Optional.empty() : cluster().unhealthyReason(member),
-                "All other members are healthy.");
-    }
-
     /** The precondition for ID mismatches, which cannot apply to a member that responded with the expected IDs. */
     ConditionResult anyMemberUnidentified() {
         ConditionResult result = anyMember(
@@ -260,6 +254,14 @@ record Evidence(
     ConditionResult noServingVoter() {
         return ConditionResult.of(
                 cluster().members().isPresent() && cluster().servingVoters().isEmpty(), "No voter is serving.");
+    }
+
+    /** Met if this host was added as a new member, and has none of its former member's data. */
+    ConditionResult awaitsFirstStart() {
+        return ConditionResult.of(
+                findMemberAtLocalPeerUrl().filter(member -> !member.isStarted()).isPresent()
+                        && DiskEvidence.dataPresent(this).isUnmet(),
+                "This host was added, and has no data yet.");
     }
 
     ConditionResult unstartedMember() {

@@ -12,7 +12,6 @@ import static io.etcdagent.daemon.decision.diagnosis.Failure.Kind.UNIT_STATE;
 import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.BLOCKING;
 import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.DEGRADED;
 import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.FATAL;
-import static io.etcdagent.daemon.decision.diagnosis.Failure.Severity.HINT;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMENDED;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
@@ -335,12 +334,6 @@ final class FailureCatalog {
                     .nextStep("Correct etcd's listen and advertise URLs", "{settings}")
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
-            failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
-                    .logPatterns("PEM inputs may have been switched")
-                    .describe("The certificate and key files of {member} are swapped.")
-                    .nextStep("Swap --cert-file and --key-file", "{settings}")
-                    .thenRetry()
-                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
@@ -365,7 +358,7 @@ final class FailureCatalog {
                             "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
                                     + " denied)")
                     .logPatterns("tls: private key does not match public key")
-                    .logPatterns("tls: failed to find any PEM data")
+                    .logPatterns("tls: failed to find any PEM data", "PEM inputs may have been switched")
                     .logPatterns("could not get certs")
                     .describe("One of etcd's TLS files is missing or unreadable, or the key does not match.")
                     .nextStep("Check the configured files, and make them readable by etcd's user", "{settings}")
@@ -433,6 +426,7 @@ final class FailureCatalog {
                     .logPatterns("the member has been permanently removed from the cluster")
                     .logPatterns("data-dir used by this member must be removed")
                     .definedBy(Evidence::notServing, not(Evidence::inMemberList))
+                    .unless(Evidence::awaitsFirstStart)
                     .describe("{member} was removed from the cluster and cannot rejoin with the same ID.")
                     .explain("A removed member exits with status 0, and systemd may keep restarting it.")
                     .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
@@ -575,19 +569,6 @@ final class FailureCatalog {
                     .provenBy(ClusterEvidence::memberAbsent)
                     .describe("Another member has been down for a long time, which blocks restarts.")
                     .build("Do not remove the member if it can still be started.", NOT_RECOMMENDED),
-            failure(DiagnosisId.CLOCK_DRIFT, HINT)
-                    .logPatterns("prober found high clock drift", "the clock difference against peer .* is too high")
-                    .describe("The clocks of this host and a peer differ by more than 1 s.")
-                    .nextStep("On both hosts, check the time synchronization", "timedatectl")
-                    .nextStep("With chrony", "chronyc tracking")
-                    .build("Do not step the clock of the leader.", NOT_RECOMMENDED),
-            failure(DiagnosisId.PEER_UNREACHABLE, HINT)
-                    .logPatterns(
-                            "prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
-                    .preconditions(Evidence::otherMemberNotServing)
-                    .unless(Evidence::noServingVoter, ClusterEvidence::memberAbsent)
-                    .describe("etcd cannot reach another member.")
-                    .build("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
 
             // Exits without a more specific diagnosis
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
@@ -667,7 +648,15 @@ final class FailureCatalog {
         if (finding.is(Symptom.Category.CONNECTION)) {
             entry.explain("Established connections may still work, but a restart would close them.");
         }
-        return entry.build("Do not replace a member: its data is not the cause.", NOT_RECOMMENDED);
+        return finding.id() == DiagnosisId.DIVERGED
+                ? entry.build(
+                        "Do not take a snapshot of a member whose data differs, or make it the leader.",
+                        OPERATOR_DECISION)
+                : entry.build(
+                        finding.symptom().isEvidence()
+                                ? "Do not replace a member because of this."
+                                : "Do not replace a member: its data is not the cause.",
+                        NOT_RECOMMENDED);
     }
 
     /** Returns what has to be done before a copy can join as a new member. */

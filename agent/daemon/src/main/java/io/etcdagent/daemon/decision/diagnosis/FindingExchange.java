@@ -23,6 +23,7 @@ import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -34,16 +35,19 @@ import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Publishes the first finding about the local member, and reads those of the other agents, so that every host can name
+ * Publishes the first finding about the local member with its evidence, and reads those of the other agents, so that every host can name
  * the cause. A host whose member was removed or has never started publishes its name with it.
  *
  * <p>A published finding is untrusted. It affects verdicts and advice, but no gate.
@@ -52,13 +56,16 @@ public final class FindingExchange implements AutoCloseable {
 
     private static final Pattern HOST_NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{0,62}");
 
+    private static final int MAX_ENTRIES = 6;
+    private static final int MAX_ITEMS = 16;
+
     /** Lenient, and without enums, so that a newer agent's finding is skipped instead of being reported as invalid. */
     public static final ValueFormat<Published> FORMAT = ValueFormat.lenient(Published.class, (value, name) -> {
-        require("symptom", FieldRules.isHexId(name) && FieldRules.isId(value.symptom()));
-        require("peers", value.peers().size() <= 16 && value.peers().stream().allMatch(FieldRules::isHexId));
-        require("value", value.value() >= 0 && value.value() <= 1_000_000);
-        require("detail", value.detail().isEmpty() || FieldRules.isId(value.detail()));
-        require("action", FieldRules.isId(value.action()));
+        require("symptom", FieldRules.isHexId(name));
+        require("others", value.entries().size() <= MAX_ENTRIES);
+        for (Entry entry : value.entries()) {
+            entry.validate();
+        }
         require("since", value.since() >= 0);
         require("host", value.host() == null || HOST_NAME.matcher(value.host()).matches());
     });
@@ -78,14 +85,21 @@ public final class FindingExchange implements AutoCloseable {
     private static final Duration MAX_UNCONFIRMED_AGE = Duration.ofMinutes(1);
 
     /** The symptoms that every agent measures by itself. */
-    private static final Set<Symptom> SEEN_BY_ALL =
-            EnumSet.of(Symptom.DISCONNECTED, Symptom.FLAPPING, Symptom.ELECTIONS);
+    private static final Set<Symptom> SEEN_BY_ALL = EnumSet.of(
+            Symptom.DISCONNECTED,
+            Symptom.FLAPPING,
+            Symptom.ELECTIONS,
+            Symptom.DIVERGED,
+            Symptom.DIVERGED_WITHOUT_MAJORITY,
+            Symptom.CLOCK_SKEW);
 
     /**
      * The value stored in etcd. See {@link Finding}.
      *
      * @param since when it was written, in seconds since the epoch
      * @param host the name in etcd's settings, if the member list has none for the member
+     * @param items null for an agent before 0.3.0, as are the others
+     * @param others the evidence beside the first finding
      */
     @Json
     public record Published(
@@ -95,7 +109,69 @@ public final class FindingExchange implements AutoCloseable {
             String detail,
             String action,
             long since,
-            @Nullable String host) {}
+            @Nullable String host,
+            @Nullable List<String> items,
+            @Nullable List<Entry> others) {
+
+        private static Published of(List<Entry> entries, long since, @Nullable String host) {
+            Entry first = entries.get(0);
+            return new Published(
+                    first.symptom(),
+                    first.peers(),
+                    first.value(),
+                    first.detail(),
+                    first.action(),
+                    since,
+                    host,
+                    first.items(),
+                    entries.subList(1, entries.size()));
+        }
+
+        private List<Entry> entries() {
+            Entry first =
+                    new Entry(symptom, peers, value, detail, action, Objects.requireNonNullElse(items, List.of()));
+            return Stream.concat(Stream.of(first), Stream.ofNullable(others).flatMap(List::stream))
+                    .toList();
+        }
+    }
+
+    /** One finding. The items are the keys of {@link ConfigItem}s. */
+    @Json
+    public record Entry(
+            String symptom, List<String> peers, long value, String detail, String action, List<String> items) {
+
+        private static Entry of(Finding finding) {
+            return new Entry(
+                    finding.symptom().wireName(),
+                    finding.peers().stream().map(MemberId::hex).limit(16).toList(),
+                    Math.min(finding.value(), 1_000_000),
+                    finding.detail(),
+                    finding.action().wireName(),
+                    finding.clues().items().stream()
+                            .filter(ConfigItem::isValid)
+                            .map(ConfigItem::key)
+                            .limit(MAX_ITEMS)
+                            .toList());
+        }
+
+        private void validate() throws FieldRules.InvalidFieldException {
+            require("symptom", FieldRules.isId(symptom));
+            require("peers", peers.size() <= 16 && peers.stream().allMatch(FieldRules::isHexId));
+            require("value", value >= 0 && value <= 1_000_000);
+            require("detail", detail.isEmpty() || FieldRules.isId(detail));
+            require("action", FieldRules.isId(action));
+            require(
+                    "items",
+                    items.size() <= MAX_ITEMS
+                            && items.stream().map(ConfigItem::new).allMatch(ConfigItem::isValid));
+        }
+
+        /** A measurement is published again only if it has changed by half or more. */
+        private boolean isSameAs(Entry old) {
+            return old.equals(new Entry(symptom, peers, old.value, detail, action, items))
+                    && 2 * Math.abs(value - old.value) < Math.max(1, old.value);
+        }
+    }
 
     /** A health check with this agent's own measurements, and the diagnosis of its unhealthy member. */
     private record Check(ClusterView view, Optional<Finding> diagnosis) {}
@@ -110,10 +186,10 @@ public final class FindingExchange implements AutoCloseable {
     private volatile Deadline publishedExpiry;
     private volatile Check latestCheck = new Check(ClusterView.builder().build(), Optional.empty());
     private volatile boolean idle;
+    private volatile Optional<MemberId> publishedAs = Optional.empty();
 
     // Confined to the loop thread.
-    private Optional<Symptom> previousSymptom = Optional.empty();
-    private Optional<MemberId> publishedAs = Optional.empty();
+    private List<Symptom> previousSymptoms = List.of();
 
     /**
      * Creates an instance.
@@ -134,23 +210,29 @@ public final class FindingExchange implements AutoCloseable {
         loop.start();
     }
 
-    /** Adds the diagnosis of the local member and the other agents' findings to a health check. Does not block. */
-    public ClusterView annotate(ClusterView view, Optional<Recommendation> diagnosed) {
+    /** Adds the diagnosis of the local member to a finished health check, and has it published. Does not block. */
+    public ClusterView publish(ClusterView view, Optional<Recommendation> diagnosed) {
         Optional<Finding> diagnosis = diagnosed.flatMap(FindingExchange::toFinding);
-        Optional<MemberId> self = diagnosis.map(Finding::member).or(view::localId);
         boolean changed = !diagnosis.equals(latestCheck.diagnosis());
         latestCheck = new Check(view, diagnosis);
         if (changed || (idle && !view.findings().isEmpty())) {
             loop.wake();
         }
+        return view.withFindings(
+                diagnosis.filter(finding -> view.find(finding.member()).isPresent()).stream()
+                        .toList());
+    }
+
+    /** Adds the other agents' findings to a health check. Does not block. */
+    public ClusterView addReported(ClusterView view) {
+        Optional<MemberId> self = publishedAs;
         List<Finding> findings = new ArrayList<>();
-        diagnosis.filter(finding -> view.find(finding.member()).isPresent()).ifPresent(findings::add);
         List<Finding> reported = publishedExpiry.isExpired()
                 ? List.of()
                 : published.entrySet().stream()
                         .filter(entry -> !self.equals(Optional.of(entry.getKey()))
                                 && !view.localId().equals(Optional.of(entry.getKey())))
-                        .flatMap(entry -> toFinding(entry.getKey(), entry.getValue(), view).stream())
+                        .flatMap(entry -> toFindings(entry.getKey(), entry.getValue(), view))
                         .toList();
         reported.stream().filter(finding -> isPlausible(finding, view)).forEach(findings::add);
         reported.stream()
@@ -171,7 +253,7 @@ public final class FindingExchange implements AutoCloseable {
                                 .isPresent());
     }
 
-    private Optional<Finding> toFinding(MemberId member, Published value, ClusterView view) {
+    private Stream<Finding> toFindings(MemberId member, Published value, ClusterView view) {
         Duration age = Duration.ofSeconds(Math.max(0, time.now().getEpochSecond() - value.since()));
         Optional<String> host = Optional.ofNullable(value.host());
         // A listed member of that name has taken the host's place.
@@ -181,16 +263,24 @@ public final class FindingExchange implements AutoCloseable {
                                 .findByNameOrId(name)
                                 .isEmpty())
                         .isPresent();
-        return WireEnum.find(Symptom.values(), value.symptom())
-                .filter(symptom -> symptom != Symptom.UNLISTED)
-                .map(symptom -> new Finding(
-                        unlisted && symptom == Symptom.DOWN ? Symptom.UNLISTED : symptom,
-                        member,
-                        value.peers().stream().map(MemberId::parse).toList(),
-                        value.value(),
-                        value.detail(),
-                        WireEnum.find(RepairAction.values(), value.action()).orElse(RepairAction.NONE),
-                        new Finding.Source(Optional.of(age), false, host)));
+        return value.entries().stream()
+                .flatMap(entry -> WireEnum.find(Symptom.values(), entry.symptom())
+                        .filter(symptom -> symptom != Symptom.UNLISTED
+                                && symptom != Symptom.DIVERGED
+                                && symptom != Symptom.DIVERGED_WITHOUT_MAJORITY)
+                        .map(symptom -> new Finding(
+                                unlisted && symptom == Symptom.DOWN ? Symptom.UNLISTED : symptom,
+                                member,
+                                entry.peers().stream().map(MemberId::parse).toList(),
+                                entry.value(),
+                                entry.detail(),
+                                WireEnum.find(RepairAction.values(), entry.action())
+                                        .orElse(RepairAction.NONE),
+                                new Finding.Source(Optional.of(age), false, host),
+                                Finding.Clues.of(entry.items().stream()
+                                        .map(ConfigItem::new)
+                                        .toList())))
+                        .stream());
     }
 
     private Duration poll() {
@@ -201,14 +291,17 @@ public final class FindingExchange implements AutoCloseable {
             return MIN_DURATION;
         }
 
-        Optional<Finding> first = view.findings().stream()
+        List<Finding> measured = view.findings().stream()
                 .filter(finding -> finding.source().equals(Finding.Source.LOCAL))
                 .filter(finding -> view.localId().equals(Optional.of(finding.member())))
                 .filter(finding -> !SEEN_BY_ALL.contains(finding.symptom()))
-                .findFirst();
-        boolean lasting = first.map(Finding::symptom).equals(previousSymptom);
-        previousSymptom = first.map(Finding::symptom);
-        Optional<Finding> own = check.diagnosis().or(() -> first);
+                .toList();
+        List<Finding> own = select(
+                check.diagnosis(),
+                measured.stream()
+                        .filter(finding -> previousSymptoms.contains(finding.symptom()))
+                        .toList());
+        previousSymptoms = measured.stream().map(Finding::symptom).toList();
         try {
             List<KeyValue> entries = etcd.list(keys.findings(), CALL_TIMEOUT);
             Map<MemberId, Published> values = new TreeMap<>();
@@ -217,17 +310,34 @@ public final class FindingExchange implements AutoCloseable {
                             MemberId.parse(entry.key().substring(entry.key().lastIndexOf('/') + 1)), value)));
             published = values;
             publishedExpiry = time.after(MAX_UNCONFIRMED_AGE);
-            if (lasting || check.diagnosis().isPresent() || own.isEmpty()) {
-                publish(view, own, entries);
+            // While one finding gives way to another, the former is better than none.
+            if (!own.isEmpty() || measured.isEmpty()) {
+                write(view, own, entries);
             }
-            idle = own.isEmpty() && values.isEmpty();
+            idle = own.isEmpty() && measured.isEmpty() && values.isEmpty();
         } catch (EtcdException e) {
             log.debug("Cannot exchange findings: {}", e.getMessage());
         }
         return idle ? IDLE_INTERVAL : MIN_DURATION;
     }
 
-    private void publish(ClusterView view, Optional<Finding> finding, List<KeyValue> entries) throws EtcdException {
+    /** Returns the first cause, and whatever adds to it that only this host can know. */
+    private static List<Finding> select(Optional<Finding> diagnosis, List<Finding> measured) {
+        Optional<Finding> first = diagnosis.or(() -> measured.stream()
+                .filter(finding -> !finding.symptom().isEvidence())
+                .findFirst());
+        return Stream.concat(
+                        first.stream(),
+                        measured.stream()
+                                .filter(finding -> finding.symptom().isEvidence()
+                                        || finding.symptom().isOwnAddress()))
+                .distinct()
+                .limit(MAX_ENTRIES)
+                .toList();
+    }
+
+    private void write(ClusterView view, List<Finding> findings, List<KeyValue> entries) throws EtcdException {
+        Optional<Finding> finding = findings.stream().findFirst();
         Optional<MemberId> id = finding.map(Finding::member).or(view::localId);
         if (publishedAs.isPresent() && !publishedAs.equals(id)) {
             etcd.commit(Transaction.begin().delete(keys.finding(publishedAs.get())), CALL_TIMEOUT);
@@ -241,7 +351,11 @@ public final class FindingExchange implements AutoCloseable {
                 .filter(candidate -> candidate.key().equals(key))
                 .findFirst();
         LeaseId leaseId = finding.isPresent() ? registry.requestLease().orElse(null) : null;
-        Published value = finding.map(this::toValue).orElse(null);
+        Published value = finding.map(first -> Published.of(
+                        findings.stream().map(Entry::of).toList(),
+                        time.now().getEpochSecond(),
+                        first.source().host().orElse(null)))
+                .orElse(null);
         if (value != null
                 && leaseId != null
                 && entry.filter(existing -> existing.lease() == leaseId.value())
@@ -258,28 +372,12 @@ public final class FindingExchange implements AutoCloseable {
         }
     }
 
-    private Published toValue(Finding finding) {
-        return new Published(
-                finding.symptom().wireName(),
-                finding.peers().stream().map(MemberId::hex).limit(16).toList(),
-                Math.min(finding.value(), 1_000_000),
-                finding.detail(),
-                finding.action().wireName(),
-                time.now().getEpochSecond(),
-                finding.source().host().orElse(null));
-    }
-
-    /** A measurement is published again only if it has changed by half or more. */
     private static boolean isSame(Published old, Published value) {
-        return old.equals(new Published(
-                        value.symptom(),
-                        value.peers(),
-                        old.value(),
-                        value.detail(),
-                        value.action(),
-                        old.since(),
-                        value.host()))
-                && 2 * Math.abs(value.value() - old.value()) < Math.max(1, old.value());
+        List<Entry> before = old.entries();
+        List<Entry> after = value.entries();
+        return Objects.equals(old.host(), value.host())
+                && before.size() == after.size()
+                && IntStream.range(0, after.size()).allMatch(i -> after.get(i).isSameAs(before.get(i)));
     }
 
     /** Nobody is waiting for a host that has left the cluster, or was never added. */
@@ -306,6 +404,7 @@ public final class FindingExchange implements AutoCloseable {
                 .localCause()
                 .map(cause -> Finding.of(Symptom.DOWN, id.get(), 0)
                         .withDetail(cause.wireName(), plain ? plan.action() : RepairAction.NONE)
+                        .withClues(Finding.Clues.of(assessment.settingsInError()))
                         .from(new Finding.Source(Optional.empty(), false, host)));
     }
 

@@ -20,9 +20,7 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
             DiagnosisId.NO_QUORUM,
             DiagnosisId.QUORUM_UNKNOWN,
             DiagnosisId.CORRUPT,
-            DiagnosisId.NO_SPACE,
-            DiagnosisId.PEER_UNREACHABLE,
-            DiagnosisId.CLOCK_DRIFT);
+            DiagnosisId.NO_SPACE);
 
     /** Applies this to a later health check that shows the same circumstances. */
     Recommendation forCheck(HealthObservation later) {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -46,12 +47,20 @@ public final class PeerConnectivityGate {
                         + ", which keeps losing contact with the cluster.");
     }
 
-    /** A member serves as long as either side can connect, so serving does not prove that its peer port works. */
-    public static GateView afterStart(ClusterView cluster, Set<GateId> overrides) {
+    /**
+     * A member serves as long as either side can connect, so serving proves neither that its peer port works nor that it
+     * reaches its peers.
+     *
+     * @param unreached the peers to which the started etcd has not connected
+     */
+    public static GateView afterStart(ClusterView cluster, List<MemberId> unreached, Set<GateId> overrides) {
         return cluster.localMember().stream()
                 .flatMap(local -> cluster.findingsAbout(local).stream())
                 .filter(finding -> finding.isLocalPeerFailure() && !finding.isWarning(cluster))
                 .findFirst()
+                .or(() -> cluster.localId()
+                        .filter(id -> !unreached.isEmpty())
+                        .map(id -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, id, unreached, 0)))
                 .map(finding -> fail(finding.describeWithSource(cluster), NextStep.findCause()))
                 .orElseGet(() -> pass("No new peer connection of this member has failed."))
                 .toView(GateId.PEER_CONNECTIVITY, false, overrides);

@@ -241,7 +241,11 @@ public final class RebuildGates {
 
     /** This gate is soft because a partly corrupt copy may be the only one left. */
     private static GateResult intactData(RebuildContext context) {
-        Optional<String> corruption = context.corruption();
+        ClusterView cluster = context.observation().cluster();
+        Optional<String> corruption = context.corruption()
+                .or(() -> cluster.localMember()
+                        .filter(member -> cluster.isDiverged(member) && !(context.wal() instanceof WalState.NotUsed))
+                        .map(member -> "it differs from that of the former majority"));
         if (corruption.isPresent()) {
             return fail(
                             "The data is corrupt: " + corruption.get() + ".",

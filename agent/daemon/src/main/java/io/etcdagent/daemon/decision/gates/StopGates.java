@@ -325,6 +325,11 @@ public final class StopGates {
             return fail(
                     "The reported leader " + leaderId.hex() + " is not a voter in the member list.", AWAIT_ELECTION);
         }
+        if (!others.isSubject(leader) && others.cluster().isDiverged(leader)) {
+            // A new member gets its data from the leader.
+            return fail("The data of the leader " + leader.label() + " differs from that of the majority.")
+                    .withCause(unreachableCause);
+        }
         return pass("The leader is " + leader.label() + (others.isSubject(leader) ? ", the local member." : "."));
     }
 

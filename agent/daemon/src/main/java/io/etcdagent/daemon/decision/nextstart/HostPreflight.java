@@ -7,7 +7,6 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.ConfigFile;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;
@@ -277,13 +276,7 @@ public final class HostPreflight implements Preflight {
     }
 
     private static boolean listensOn(EtcdSettings settings, List<URI> peerUrls) {
-        return settings.urls("listen-peer-urls").value().stream()
-                .anyMatch(listenUrl -> peerUrls.stream()
-                        .anyMatch(peerUrl -> peerUrl.getScheme().equals(listenUrl.getScheme())
-                                && UrlHost.port(peerUrl) == UrlHost.port(listenUrl)
-                                && (EtcdSettings.isWildcard(listenUrl)
-                                        || UrlHost.of(peerUrl).equals(UrlHost.of(listenUrl))
-                                        || !UrlHost.of(peerUrl).matches("[\\d.]+"))));
+        return peerUrls.stream().anyMatch(url -> settings.listensOn("listen-peer-urls", url));
     }
 
     private static String joinUrls(List<URI> urls) {

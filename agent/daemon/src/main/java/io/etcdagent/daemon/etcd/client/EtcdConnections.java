@@ -21,8 +21,10 @@ public interface EtcdConnections extends AutoCloseable {
      * Verifies that the endpoint accepts a new connection. Testing an established connection is not enough, because it
      * keeps working after a certificate expires, the firewall rules change or the member runs out of file descriptors.
      * The default implementation does nothing.
+     *
+     * @param padding the number of bytes by which to enlarge the request
      */
-    default void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {}
+    default void checkNewConnection(URI endpoint, int padding, Duration timeout) throws EtcdException {}
 
     @Override
     void close();

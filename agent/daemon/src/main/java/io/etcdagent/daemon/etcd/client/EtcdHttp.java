@@ -116,17 +116,36 @@ public class EtcdHttp {
     }
 
     /**
-     * Makes a new connection, and waits for the first byte of a response. On the peer port, etcd can take seconds to
-     * close the connection. Without a TLS configuration, the server is not verified; nothing is taken from it.
+     * The beginning of a response.
      *
-     * @return how long the TCP handshake took, which is one round trip
+     * @param roundTrip how long the TCP handshake took
+     * @param text the status line, the headers and the body, as far as they arrived together
      */
-    public Duration probe(URI endpoint, String path, Duration timeout) throws ProbeException {
-        return exchange(endpoint, path, timeout, false, (response, roundTrip) -> {
-            if (response.read() < 0) {
+    public record ProbeResponse(Duration roundTrip, String text) {
+
+        /** Returns the HTTP status, or 0 if this is no HTTP response. */
+        public int status() {
+            Matcher status = STATUS_LINE.matcher(text);
+            return status.lookingAt() ? Integer.parseInt(status.group(1)) : 0;
+        }
+    }
+
+    /**
+     * Makes a new connection, and waits for the beginning of a response. On the peer port, etcd can take seconds to
+     * close the connection. Without a TLS configuration, the server is not verified, so the response must not be
+     * trusted.
+     *
+     * @param padding the number of bytes by which to enlarge the request
+     */
+    public ProbeResponse probe(URI endpoint, String path, int padding, Duration timeout) throws ProbeException {
+        String target = padding == 0 ? path : path + "?" + "x".repeat(padding);
+        return exchange(endpoint, target, timeout, false, (response, roundTrip) -> {
+            byte[] start = new byte[512];
+            int length = response.read(start);
+            if (length < 0) {
                 throw new IOException("connection closed without a response");
             }
-            return roundTrip;
+            return new ProbeResponse(roundTrip, new String(start, 0, length, StandardCharsets.ISO_8859_1));
         });
     }
 
@@ -181,7 +200,7 @@ public class EtcdHttp {
                 });
     }
 
-    private static InetSocketAddress resolve(URI endpoint) throws IOException {
+    static InetSocketAddress resolve(URI endpoint) throws IOException {
         if (UrlHost.port(endpoint) < 0) {
             throw new IOException("the URL has no host or port");
         }

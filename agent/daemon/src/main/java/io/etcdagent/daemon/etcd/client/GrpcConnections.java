@@ -85,12 +85,12 @@ public final class GrpcConnections implements EtcdConnections {
     }
 
     @Override
-    public void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {
+    public void checkNewConnection(URI endpoint, int padding, Duration timeout) throws EtcdException {
         EtcdChannel channel = new EtcdChannel(() -> createChannel(endpoint), () -> 0L);
         // Skip the login, because password hashing is expensive for etcd. A permission error also proves connectivity.
         Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
         try {
-            new GrpcEtcdConnection(endpoint, channel, anonymous, false, loginChannels).status(timeout);
+            new GrpcEtcdConnection(endpoint, channel, anonymous, false, loginChannels).ping(padding, timeout);
         } catch (EtcdException e) {
             if (e.kind() == EtcdException.Kind.UNREACHABLE || e.kind() == EtcdException.Kind.TIMEOUT) {
                 throw e;

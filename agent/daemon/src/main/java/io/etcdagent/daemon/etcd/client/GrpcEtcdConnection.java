@@ -3,6 +3,7 @@ package io.etcdagent.daemon.etcd.client;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.Empty;
+import com.google.protobuf.UnknownFieldSet;
 import com.google.protobuf.WireFormat;
 import io.etcd.jetcd.api.AlarmRequest;
 import io.etcd.jetcd.api.AlarmRequest.AlarmAction;
@@ -148,6 +149,20 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .map(rpcChannel -> new CachedCluster(rpcChannel, status.clusterId()))
                 .orElse(null);
         return status;
+    }
+
+    /** Requests the status, with padding in a field that etcd does not know and therefore ignores. */
+    void ping(int padding, Duration timeout) throws EtcdException {
+        StatusRequest request = StatusRequest.newBuilder()
+                .setUnknownFields(UnknownFieldSet.newBuilder()
+                        .addField(
+                                1000,
+                                UnknownFieldSet.Field.newBuilder()
+                                        .addLengthDelimited(ByteString.copyFrom(new byte[padding]))
+                                        .build())
+                        .build())
+                .build();
+        rpc.call(MaintenanceGrpc.getStatusMethod(), request, "status request", timeout);
     }
 
     @Override

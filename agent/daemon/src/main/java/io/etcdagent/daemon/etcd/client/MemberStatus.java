@@ -12,6 +12,8 @@ import java.util.List;
  *
  * @param leader the current leader according to this member, or {@link MemberId#NONE}
  * @param raftIndex the member's commit index
+ * @param revision the revision of its keys. etcd reads it before the applied index, so under writes the two can be
+ *     from different moments
  * @param dbSize the size of the database file, including free pages
  * @param dbSizeInUse the size excluding free pages
  * @param errors the first few problems that etcd reports, such as an alarm or a missing leader
@@ -26,6 +28,7 @@ public record MemberStatus(
         long raftTerm,
         long raftIndex,
         long raftAppliedIndex,
+        long revision,
         long dbSize,
         long dbSizeInUse,
         List<String> errors,
@@ -49,6 +52,7 @@ public record MemberStatus(
                 response.getRaftTerm(),
                 response.getRaftIndex(),
                 isBefore34(response.getVersion()) ? response.getRaftIndex() : response.getRaftAppliedIndex(),
+                response.getHeader().getRevision(),
                 response.getDbSize(),
                 response.getDbSizeInUse(),
                 response.getErrorsList().stream().limit(Alarm.MAX_PER_TYPE).toList(),

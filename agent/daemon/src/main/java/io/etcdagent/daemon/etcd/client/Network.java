@@ -39,6 +39,10 @@ public class Network {
         return new EtcdHttp(tls, nanoClock);
     }
 
+    public TcpStatistics tcp() {
+        return new TcpStatistics();
+    }
+
     /**
      * Verifies that a listen URL can be bound.
      *

@@ -14,6 +14,8 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.AgentView;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -31,6 +33,12 @@ public final class AgentRegistry implements AutoCloseable {
         require("agentVersion", FieldRules.isLine(agent.agentVersion()));
         require("since", FieldRules.isLine(agent.since()));
         require("clusterKeyId", FieldRules.isId(agent.clusterKeyId()));
+        Map<String, String> settings = Objects.requireNonNullElse(agent.settings(), Map.of());
+        require(
+                "settings",
+                settings.size() <= 32
+                        && settings.keySet().stream().allMatch(FieldRules::isId)
+                        && settings.values().stream().allMatch(value -> value != null && FieldRules.isId(value)));
     });
 
     private static final Logger log = LoggerFactory.getLogger(AgentRegistry.class);

@@ -41,6 +41,7 @@ public final class EtcdSettings {
             + "|snapshot-(?:count|catchup-entries)|max-(?:snapshots|wals|learners|txn-ops|request-bytes|concurrent-streams)"
             + "|quota-backend-bytes|auto-compaction-(?:mode|retention)|strict-reconfig-check|enable-(?:v2|pprof|grpc-gateway)"
             + "|(?:peer-)?(?:client-)?(?:cert-file|key-file|trusted-ca-file|crl-file|cert-auth|auto-tls)"
+            + "|(?:peer|client)-cert-allowed-(?:cn|hostname)|grpc-keepalive-(?:min-time|interval|timeout)"
             + "|cipher-suites|tls-(?:min|max)-version|initial-corrupt-check|corrupt-check-time|feature-gates"
             + "|logger|log-(?:level|format|outputs?)|debug|metrics|proxy|v2-deprecation)");
 
@@ -199,13 +200,49 @@ public final class EtcdSettings {
                 .toList();
     }
 
-    static boolean isBootstrapSetting(String name) {
+    public static boolean isBootstrapSetting(String name) {
         return BOOTSTRAP_SETTING.matcher(name).matches();
     }
 
     /** Returns whether the value of a setting may appear in messages and logs. */
-    static boolean isPrintable(String name) {
+    public static boolean isPrintable(String name) {
         return PRINTABLE.matcher(name).matches();
+    }
+
+    /**
+     * Returns the settings that an error is about, by flag name: those that it names, or else those whose path or URL
+     * it contains.
+     */
+    public List<String> findMentioned(String error) {
+        List<String> set = names().stream().filter(this::isSet).sorted().toList();
+        List<String> named = set.stream()
+                .filter(name ->
+                        mentions(error, variable(name)) || mentions(error, "--" + name) || mentions(error, "-" + name))
+                .toList();
+        return !named.isEmpty()
+                ? named
+                : set.stream()
+                        .filter(name -> name.matches(".*-(?:file|dir|urls)"))
+                        .filter(name -> mentions(error, get(name).orElseThrow().value()))
+                        .toList();
+    }
+
+    private static boolean mentions(String text, String word) {
+        return Pattern.compile("(?<![\\w/-])" + Pattern.quote(word) + "(?![\\w-])")
+                .matcher(text)
+                .find();
+    }
+
+    /** Returns whether a setting such as {@code listen-peer-urls} covers a URL. A name may stand for any address. */
+    public boolean listensOn(String setting, URI url) {
+        String host = UrlHost.of(url);
+        return urls(setting).value().stream()
+                .filter(listen ->
+                        listen.getScheme().equals(url.getScheme()) && UrlHost.port(listen) == UrlHost.port(url))
+                .anyMatch(listen -> isWildcard(listen)
+                        || host.equals(UrlHost.of(listen))
+                        || (!host.matches("[\\d.]+")
+                                && isLoopbackOrWildcard(List.of(url)) == isLoopbackOrWildcard(List.of(listen))));
     }
 
     /** Masks all potentially secret setting values in the text. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.systemd.Journalctl;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -47,6 +48,12 @@ public interface EtcdUnit {
      * @param invocationId the ID from {@link UnitState#invocationId}
      */
     List<String> invocationLog(String invocationId, int maxLines) throws UnitException;
+
+    /** Returns the latest entries that an invocation has logged within a period, newest first. */
+    default List<Journalctl.Entry> recentLog(String invocationId, Duration period, int maxEntries)
+            throws UnitException {
+        return List.of();
+    }
 
     /** Returns the known files that affect how etcd starts: unit files, configuration and the binary. */
     default List<Path> settingsFiles() throws UnitException {

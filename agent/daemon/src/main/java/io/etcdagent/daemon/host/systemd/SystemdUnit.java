@@ -279,6 +279,15 @@ public final class SystemdUnit implements EtcdUnit {
         }
     }
 
+    @Override
+    public List<Journalctl.Entry> recentLog(String invocationId, Duration period, int maxEntries) throws UnitException {
+        try {
+            return journalctl.recentEntries(invocationId, period, maxEntries);
+        } catch (SystemdException e) {
+            throw new UnitException(e);
+        }
+    }
+
     /** {@inheritDoc} Excludes systemd's own messages about the unit. */
     @Override
     public List<String> invocationLog(int maxLines) throws UnitException {

@@ -131,8 +131,9 @@ public final class ClusterAccess {
     /** Returns the disruption record of the given cluster, which need not be the agent's current cluster. */
     public DisruptionRecord disruptionRecordOf(ClusterView cluster) {
         List<EtcdConnection> voters = cluster.observations().stream()
-                .filter(observation ->
-                        observation.isHealthy() && !observation.member().learner())
+                .filter(observation -> observation.isHealthy()
+                        && !observation.member().learner()
+                        && !cluster.isDiverged(observation.member()))
                 .flatMap(observation -> observation.endpoint().stream())
                 .map(connections::get)
                 .toList();

@@ -74,7 +74,8 @@ public record ClusterView(
     /** The ID that etcd derives from its default peer URL and token. */
     private static final ClusterId DEFAULT_ID = ClusterId.parse("cdf818194e3a8c32");
 
-    private static final Set<Symptom> SLOWNESS = Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK);
+    private static final Set<Symptom> SLOWNESS =
+            Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK, Symptom.PACKET_LOSS);
 
     /** Returns a builder for a view that is initially empty. */
     public static Builder builder() {
@@ -327,6 +328,45 @@ public record ClusterView(
                 .toList();
     }
 
+    /** Returns whether this agent has proven that the member's data differs from that of the majority. */
+    public boolean isDiverged(Member member) {
+        return divergences(member).anyMatch(finding -> finding.symptom() == Symptom.DIVERGED);
+    }
+
+    private Stream<Finding> divergences(Member member) {
+        return findings.stream()
+                .filter(finding -> finding.id() == DiagnosisId.DIVERGED
+                        && !finding.isReported()
+                        && finding.suspects(this).contains(member.id()));
+    }
+
+    /**
+     * Returns whether the local member does not serve, keeps exiting, or is to blame for failing connections,
+     * according to any agent. A member that is merely slow is not unwell.
+     */
+    public boolean isLocalMemberUnwell() {
+        Member local = localMember().orElse(null);
+        return local == null
+                || !isServing(local)
+                || findings.stream()
+                        .filter(finding -> !finding.isWarning(this))
+                        .anyMatch(finding -> switch (finding.symptom()) {
+                            case CERTIFICATE_REJECTED -> finding.involves(local.id());
+                            case CRASHING, ETCD_CANNOT_CONNECT, DISCONNECTED ->
+                                finding.suspects(this).contains(local.id());
+                            default ->
+                                finding.is(Symptom.Category.CONNECTION)
+                                        && finding.suspects(this).contains(local.id());
+                        });
+    }
+
+    /** Returns what has changed on this host before its member became unwell. */
+    public Optional<Finding> localChange() {
+        return findings.stream()
+                .filter(finding -> finding.symptom() == Symptom.CHANGED && !finding.isReported())
+                .findFirst();
+    }
+
     /** Returns whether this agent has seen the member lose contact repeatedly. It may be healthy at the moment. */
     public boolean isFlapping(Member member) {
         return findingsAbout(member).stream()
@@ -336,9 +376,10 @@ public record ClusterView(
     /** Returns whether the member's peer URLs refuse new connections from this host. */
     public boolean refusesPeers(Member member) {
         return findings.stream()
-                .anyMatch(finding -> finding.symptom() == Symptom.REFUSED
-                        && !finding.isReported()
-                        && finding.peers().contains(member.id()));
+                .anyMatch(finding ->
+                        (finding.symptom() == Symptom.REFUSED || finding.symptom() == Symptom.NOT_A_PEER_PORT)
+                                && finding.isLocalPeerFailure()
+                                && finding.peers().contains(member.id()));
     }
 
     /**
@@ -368,15 +409,26 @@ public record ClusterView(
         boolean suspected = localId.filter(finding.suspects(this)::contains).isPresent();
         return switch (finding.symptom()) {
             case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT -> suspected;
+            case PEER_URL_MISMATCH -> suspected && !waitsForOthers();
             // No amount of resources makes up for members that are down.
             case SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected && quorum() != Quorum.LOST;
             // A single peer may just have moved, in which case it connects to this member instead.
-            case REFUSED -> suspected && finding.isOutboundFailure();
+            case REFUSED, NOT_A_PEER_PORT -> suspected && finding.isOutboundFailure();
             default ->
                 finding.isOutboundFailure()
                         ? suspected || isNeeded(finding.peers())
                         : suspected && finding.source().clientPort();
         };
+    }
+
+    /** Returns whether too few of the other voters are known to run for the local member to get a quorum. */
+    public boolean waitsForOthers() {
+        return quorum() != Quorum.SERVING
+                && members.filter(list -> list.voters().stream()
+                                        .filter(voter -> isLocal(voter) || liveness(voter) == Liveness.ALIVE)
+                                        .count()
+                                < list.quorum())
+                        .isPresent();
     }
 
     /** Returns whether the local member could not serve without a connection to these peers. */
@@ -518,7 +570,7 @@ public record ClusterView(
     /**
      * Returns the endpoints for accessing the agents' keys, in order of preference: healthy remote voters, other remote
      * voters, and finally the local member, which this agent may be about to stop. Learners are omitted because they
-     * reject the requests that the lock and the disruption record need.
+     * reject the requests that the lock and the disruption record need. So is a member whose data differs, because its revisions do.
      *
      * @return distinct endpoints, always including the local one
      */
@@ -526,7 +578,8 @@ public record ClusterView(
         return Stream.concat(
                         observations.stream()
                                 .filter(observation -> !isLocal(observation.member()))
-                                .filter(observation -> !observation.member().learner())
+                                .filter(observation ->
+                                        !observation.member().learner() && !isDiverged(observation.member()))
                                 .sorted(Comparator.comparing(observation -> !observation.isHealthy()))
                                 .map(MemberObservation::endpoint)
                                 .flatMap(Optional::stream),
@@ -674,8 +727,11 @@ public record ClusterView(
      * it is serving, because it may be missing acknowledged writes.
      */
     List<String> problems(Member member) {
-        return Stream.concat(
-                        Stream.ofNullable(rolledBackMembers().get(member.id())), unavailableReason(member).stream())
+        return Stream.of(
+                        Stream.ofNullable(rolledBackMembers().get(member.id())),
+                        divergences(member).map(finding -> finding.describe(this)),
+                        unavailableReason(member).stream())
+                .flatMap(sentences -> sentences)
                 .toList();
     }
 

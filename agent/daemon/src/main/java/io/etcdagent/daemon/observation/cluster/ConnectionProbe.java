@@ -5,9 +5,12 @@ import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.PortState;
+import io.etcdagent.daemon.etcd.client.TcpStatistics;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import java.net.URI;
@@ -17,18 +20,22 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
+import java.util.stream.Collectors;
 
 /**
  * Checks that the running members accept new client and peer connections. Established connections outlive certificates,
  * firewall rules and DNS records, so a cluster can appear healthy even though no client can connect and no member could
  * rejoin after a restart.
+ *
+ * <p>One attempt that is late or unanswered decides nothing. A series of TCP handshakes then tells a blocked link from a
+ * lossy one, and a smaller request tells a link that loses only large packets from a member that does not respond.
  *
  * <p>Not thread-safe.
  */
@@ -52,22 +59,74 @@ public final class ConnectionProbe {
     /** Bounds the duration of a check. */
     private static final int MAX_URLS = 3;
 
+    /** With a loss of 15 % in both directions, 96 % of such series miss two handshakes or more. */
+    private static final int SERIES = 16;
+
+    /** A link counts as lossy until this many series in a row have lost nothing. */
+    private static final int CLEAN_SERIES = 3;
+
+    /** How long the explanation of a timeout holds while the attempts keep timing out. */
+    private static final Duration EXPLANATION_MAX_AGE = Duration.ofSeconds(30);
+
+    /** A member that stops closes its client port some seconds before its peer port. */
+    private static final Duration MIN_CLOSED = Duration.ofSeconds(10);
+
+    /** For this long after the host has had to send a hundredth of its segments again, no success is reused. */
+    private static final Duration ATTENTIVE_PERIOD = Duration.ofSeconds(30);
+
     /** A port of a member. A change of its URLs makes it another one. */
     private record Target(Member member, boolean peerPort) {}
 
-    private record Result(long nanos, Optional<Finding> peerFinding, Optional<EtcdException> clientFailure) {
+    /**
+     * What is known about a port.
+     *
+     * @param nanos when it was last tried
+     * @param sinceNanos when the finding was made, of which later attempts have only confirmed the symptom
+     * @param clientFailure why a member that responds on an established connection accepts no new one
+     * @param cleanSeries for a lossy link, the number of series in a row without a loss
+     */
+    private record Result(
+            long nanos,
+            long sinceNanos,
+            Optional<Finding> finding,
+            Optional<EtcdException> clientFailure,
+            int cleanSeries) {
+
+        Result(long nanos, Optional<Finding> finding, Optional<EtcdException> clientFailure) {
+            this(nanos, nanos, finding, clientFailure, 0);
+        }
+
         boolean isSuccess() {
-            return peerFinding.isEmpty() && clientFailure.isEmpty();
+            return finding.filter(found -> !found.is(Symptom.Category.WARNING)).isEmpty() && clientFailure.isEmpty();
+        }
+
+        boolean has(Symptom symptom) {
+            return finding.filter(found -> found.symptom() == symptom).isPresent();
+        }
+
+        boolean isUnanswered() {
+            return has(Symptom.UNREACHABLE) || has(Symptom.NO_RESPONSE) || has(Symptom.LARGE_PACKETS_LOST);
+        }
+
+        Result confirmedAt(long now, int newCleanSeries) {
+            return new Result(now, sinceNanos, finding, clientFailure, newCleanSeries);
         }
     }
 
     private final EtcdConnections connections;
     private final Optional<ClientTls> clientTls;
     private final PeerDialer dialer;
+    private final TcpStatistics tcp;
     private final ExecutorService executor;
     private final Time time;
 
     private final Map<Target, Result> results = new HashMap<>();
+    private TcpStatistics.Segments segments = TcpStatistics.Segments.NONE;
+    private volatile Deadline attentiveUntil;
+
+    /** The client ports of members that did not respond, of which only the TCP handshake was tried. */
+    private Set<Target> silent = Set.of();
+
     private long generation;
     private Optional<String> invocationId = Optional.empty();
 
@@ -80,11 +139,14 @@ public final class ConnectionProbe {
             EtcdConnections connections,
             Optional<ClientTls> clientTls,
             PeerDialer dialer,
+            TcpStatistics tcp,
             ExecutorService executor,
             Time time) {
         this.connections = connections;
         this.clientTls = clientTls;
         this.dialer = dialer;
+        this.tcp = tcp;
+        this.attentiveUntil = time.after(Duration.ZERO);
         this.executor = executor;
         this.time = time;
     }
@@ -106,41 +168,84 @@ public final class ConnectionProbe {
         }
         List<Target> targets = targets(cluster);
         results.keySet().retainAll(targets);
+        watchRetransmissions();
         long now = time.nanos();
-        results.entrySet()
-                .removeIf(entry -> now - entry.getValue().nanos()
-                        >= maxAge(entry.getKey(), entry.getValue(), cluster, onDemand)
-                                .toNanos());
-        connect(targets.stream().filter(target -> !results.containsKey(target)).toList(), cluster);
+        connect(
+                targets.stream()
+                        .filter(target -> isDue(target, now, cluster, onDemand))
+                        .toList(),
+                cluster);
+        silent = targets.stream()
+                .filter(target -> !target.peerPort()
+                        && cluster.status(target.member().id()).isEmpty())
+                .collect(Collectors.toSet());
         return cluster.toBuilder()
                 .observations(cluster.observations().stream()
                         .map(this::applyClientFailure)
                         .toList())
                 .build()
                 .withFindings(Finding.merge(targets.stream()
-                        .flatMap(target -> Stream.ofNullable(results.get(target)))
-                        .flatMap(result -> result.peerFinding().stream())));
+                        .filter(target -> target.peerPort() || !cluster.isLocal(target.member()))
+                        .flatMap(target -> lastingFinding(target, now).stream())));
+    }
+
+    private void watchRetransmissions() {
+        TcpStatistics.Segments previous = segments;
+        segments = tcp.segments();
+        long retransmitted = segments.retransmitted() - previous.retransmitted();
+        if (previous.sent() > 0 && retransmitted > 0 && 100 * retransmitted >= segments.sent() - previous.sent()) {
+            attentiveUntil = time.after(ATTENTIVE_PERIOD);
+        }
+    }
+
+    private Optional<Finding> lastingFinding(Target target, long now) {
+        return Optional.ofNullable(results.get(target))
+                .filter(result -> target.peerPort()
+                        || !result.has(Symptom.REFUSED)
+                        || now - result.sinceNanos() >= MIN_CLOSED.toNanos())
+                .flatMap(Result::finding);
     }
 
     /** A member that is down, or whose host does not respond at all, is reported as that. */
-    private static List<Target> targets(ClusterView cluster) {
+    private List<Target> targets(ClusterView cluster) {
         List<Target> targets = new ArrayList<>();
         for (MemberObservation observation : cluster.observations()) {
             Member member = observation.member();
-            if (observation.status().isPresent()) {
-                targets.add(new Target(member, false));
-            }
             boolean running = cluster.isLocal(member)
                     ? observation.status().isPresent()
                     : observation.liveness() == Liveness.ALIVE;
-            if (running && member.isStarted()) {
-                targets.add(new Target(member, true));
+            for (Target target : List.of(new Target(member, false), new Target(member, true))) {
+                // Over a lossy link, a running member sometimes seems not to respond at all.
+                boolean lossy =
+                        results.containsKey(target) && results.get(target).has(Symptom.PACKET_LOSS);
+                boolean relevant = target.peerPort()
+                        ? member.isStarted()
+                        : observation.endpoint().isPresent() && !observation.rejectsAgent();
+                if (relevant && (running || lossy)) {
+                    targets.add(target);
+                }
             }
         }
         return targets;
     }
 
+    private boolean isDue(Target target, long now, ClusterView cluster, boolean onDemand) {
+        Result result = results.get(target);
+        if (result == null
+                || (result.isSuccess() && !attentiveUntil.isExpired() && !cluster.isLocal(target.member()))) {
+            return true;
+        }
+        boolean outdated =
+                silent.contains(target) && cluster.status(target.member().id()).isPresent();
+        return outdated
+                || now - result.nanos()
+                        >= maxAge(target, result, cluster, onDemand).toNanos();
+    }
+
     private static Duration maxAge(Target target, Result result, ClusterView cluster, boolean onDemand) {
+        if (result.has(Symptom.PACKET_LOSS)) {
+            return ON_DEMAND_MAX_AGE;
+        }
         if (!result.isSuccess()) {
             return onDemand ? Duration.ZERO : FAILURE_MAX_AGE;
         }
@@ -153,16 +258,17 @@ public final class ConnectionProbe {
     private void connect(List<Target> targets, ClusterView cluster) throws InterruptedException {
         long now = time.nanos();
         List<Callable<Result>> probes = targets.stream()
-                .<Callable<Result>>map(target -> () -> target.peerPort()
-                        ? new Result(now, connectAsPeer(target.member(), cluster), Optional.empty())
-                        : new Result(now, Optional.empty(), connectAsClient(target.member(), cluster)))
+                .<Callable<Result>>map(target -> {
+                    Optional<Result> previous = Optional.ofNullable(results.get(target));
+                    return () -> examine(target, previous, cluster);
+                })
                 .toList();
-        // Each URL has its own timeout, so only name resolution can exceed this one.
+        // Each of up to three attempts has its own timeout for each URL, so only name resolution can exceed this one.
         int maxUrls = targets.stream()
                 .mapToInt(target -> target.member().peerUrls().size())
                 .max()
                 .orElse(0);
-        Duration timeout = PeerDialer.TIMEOUT.multipliedBy(Math.min(maxUrls, MAX_URLS) + 1L);
+        Duration timeout = PeerDialer.TIMEOUT.multipliedBy(3L * Math.min(maxUrls, MAX_URLS) + 1);
         List<Future<Result>> futures = executor.invokeAll(probes, timeout.toNanos(), TimeUnit.NANOSECONDS);
         for (int i = 0; i < targets.size(); i++) {
             Target target = targets.get(i);
@@ -188,21 +294,117 @@ public final class ConnectionProbe {
                         UrlHost.port(url)));
     }
 
-    private Optional<EtcdException> connectAsClient(Member member, ClusterView cluster) {
+    /** Runs on a thread of the executor. */
+    private Result examine(Target target, Optional<Result> previous, ClusterView cluster) {
+        long start = time.nanos();
+        Result lossy =
+                previous.filter(result -> result.has(Symptom.PACKET_LOSS)).orElse(null);
+        if (lossy != null) {
+            int lost = countUnanswered(target, cluster);
+            int cleanSeries = lost == 0 ? lossy.cleanSeries() + 1 : 0;
+            if (lost < SERIES && cleanSeries < CLEAN_SERIES) {
+                return lossy.confirmedAt(start, cleanSeries);
+            }
+        }
+        Result attempt = attempt(target, PeerDialer.PADDING, cluster);
+        Result known = previous.orElse(null);
+        if (known != null && attempt.has(Symptom.REFUSED) && known.has(Symptom.REFUSED)) {
+            return known.confirmedAt(start, 0);
+        }
+        if (known != null
+                && attempt.isUnanswered()
+                && known.isUnanswered()
+                && start - known.sinceNanos() < EXPLANATION_MAX_AGE.toNanos()) {
+            return known.confirmedAt(start, 0);
+        }
+        // A member that is starting is slow for a reason.
+        boolean late = time.nanos() - attempt.nanos() >= TcpStatistics.FIRST_ANSWER.toNanos()
+                && (cluster.status(target.member().id()).isPresent() || !attentiveUntil.isExpired());
+        return attempt.isUnanswered() || (late && (attempt.isSuccess() || attempt.has(Symptom.SLOW_NETWORK)))
+                ? explain(target, attempt, cluster)
+                : attempt;
+    }
+
+    private Result explain(Target target, Result attempt, ClusterView cluster) {
+        int lost = cluster.isLocal(target.member()) ? 0 : countUnanswered(target, cluster);
+        if (lost == SERIES) {
+            return attempt.isUnanswered()
+                    ? new Result(
+                            attempt.nanos(), finding(Symptom.UNREACHABLE, target, cluster), attempt.clientFailure())
+                    : attempt;
+        }
+        if (lost > 1) {
+            return new Result(attempt.nanos(), finding(Symptom.PACKET_LOSS, target, cluster), Optional.empty());
+        }
+        if (!attempt.isUnanswered()) {
+            return attempt;
+        }
+        Result small = attempt(target, 0, cluster);
+        if (!small.isSuccess()) {
+            return small;
+        }
+        Result large = attempt(target, PeerDialer.PADDING, cluster);
+        return large.has(Symptom.NO_RESPONSE)
+                ? new Result(large.nanos(), finding(Symptom.LARGE_PACKETS_LOST, target, cluster), Optional.empty())
+                : large;
+    }
+
+    private static URI url(Target target, ClusterView cluster) {
+        return target.peerPort()
+                ? target.member().peerUrls().get(0)
+                : cluster.observation(target.member().id())
+                        .flatMap(MemberObservation::endpoint)
+                        .orElseThrow();
+    }
+
+    private int countUnanswered(Target target, ClusterView cluster) {
+        return tcp.countUnanswered(url(target, cluster), SERIES);
+    }
+
+    private static Optional<Finding> finding(Symptom symptom, Target target, ClusterView cluster) {
+        Finding finding = Finding.of(
+                symptom,
+                cluster.localId().orElse(MemberId.NONE),
+                List.of(target.member().id()),
+                UrlHost.port(url(target, cluster)));
+        return Optional.of(target.peerPort() ? finding : finding.onClientPort());
+    }
+
+    private Result attempt(Target target, int padding, ClusterView cluster) {
+        long now = time.nanos();
+        if (target.peerPort()) {
+            return new Result(now, connectAsPeer(target.member(), padding, cluster), Optional.empty());
+        }
+        URI endpoint = url(target, cluster);
+        if (cluster.status(target.member().id()).isEmpty()) {
+            // etcd opens the port long before it serves, so only a port that is not open is news.
+            Optional<Finding> finding = UrlHost.port(endpoint) < 0
+                    ? Optional.empty()
+                    : switch (connections.probePort(endpoint, TcpStatistics.FIRST_ANSWER)) {
+                        case OPEN -> Optional.empty();
+                        case REFUSED -> finding(Symptom.REFUSED, target, cluster);
+                        case UNKNOWN -> finding(Symptom.UNREACHABLE, target, cluster);
+                    };
+            return new Result(now, finding, Optional.empty());
+        }
         try {
-            URI endpoint = cluster.observation(member.id())
-                    .flatMap(MemberObservation::endpoint)
-                    .orElseThrow();
-            connections.checkNewConnection(endpoint, PeerDialer.TIMEOUT);
-            return Optional.empty();
+            connections.checkNewConnection(endpoint, padding, PeerDialer.TIMEOUT);
+            return new Result(now, Optional.empty(), Optional.empty());
         } catch (EtcdException e) {
-            return Optional.of(e);
+            Optional<Finding> finding = Optional.empty();
+            if (e.kind() == EtcdException.Kind.TIMEOUT) {
+                finding = finding(Symptom.NO_RESPONSE, target, cluster);
+            } else if (e.tlsFailure().isEmpty()
+                    && connections.probePort(endpoint, TcpStatistics.FIRST_ANSWER) == PortState.REFUSED) {
+                finding = finding(Symptom.REFUSED, target, cluster);
+            }
+            return new Result(now, finding, Optional.of(e));
         }
     }
 
-    private Optional<Finding> connectAsPeer(Member member, ClusterView cluster) {
+    private Optional<Finding> connectAsPeer(Member member, int padding, ClusterView cluster) {
         boolean responds = cluster.status(member.id()).isPresent();
-        return dialer.dial(cluster.localId().orElse(MemberId.NONE), member)
+        return dialer.dial(cluster.localId().orElse(MemberId.NONE), member, padding)
                 .filter(finding -> switch (finding.symptom()) {
                     // A connection to the host itself can have another source address, and other firewall rules.
                     case UNREACHABLE -> !cluster.isLocal(member);

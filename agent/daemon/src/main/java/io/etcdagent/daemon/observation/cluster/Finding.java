@@ -5,8 +5,9 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.WireEnum;
+import java.net.URI;
 import java.time.Duration;
-import java.util.EnumMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -16,7 +17,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * A symptom of one member. It holds no free text, so that it can be read from etcd and shown next to a command.
+ * A symptom of one member. Only its clues hold free text, so the rest can be read from etcd and shown next to a command.
  *
  * @param member the affected member; for a connection, the one from whose host it was made
  * @param peers the members at the other end of the connections, which can include {@code member}
@@ -31,7 +32,20 @@ public record Finding(
         long value,
         String detail,
         RepairAction action,
-        Source source) {
+        Source source,
+        Clues clues) {
+
+    /** The detail of a connection finding that is about a client port instead of a peer port. */
+    static final String CLIENT_PORT = "client";
+
+    /** The methods and statuses of {@link Symptom#FAILING_REQUESTS}. */
+    public static final String REQUEST_METHODS = "Range|Put|DeleteRange|Txn|LeaseGrant|Authenticate";
+
+    public static final String REQUEST_STATUSES =
+            "InvalidArgument|NotFound|PermissionDenied|Unauthenticated|ResourceExhausted|FailedPrecondition|OutOfRange";
+
+    private static final Pattern FAILED_REQUEST =
+            Pattern.compile("(" + REQUEST_METHODS + ")-(" + REQUEST_STATUSES + ")");
 
     private static final Pattern PLACEHOLDER = Pattern.compile("[{](\\w+)[}]");
 
@@ -52,8 +66,21 @@ public record Finding(
         static final Source CLIENT = new Source(Optional.empty(), true);
     }
 
+    /**
+     * What a finding is based on. Only the items are published.
+     *
+     * @param details sentences without secrets
+     * @param logLine a line of etcd's log, which may contain secrets
+     */
+    public record Clues(List<ConfigItem> items, List<String> details, Optional<String> logLine) {
+
+        public static Clues of(List<ConfigItem> items) {
+            return new Clues(items, List.of(), Optional.empty());
+        }
+    }
+
     public static Finding of(Symptom symptom, MemberId member, List<MemberId> peers, long value) {
-        return new Finding(symptom, member, peers, value, "", RepairAction.NONE, Source.LOCAL);
+        return new Finding(symptom, member, peers, value, "", RepairAction.NONE, Source.LOCAL, Clues.of(List.of()));
     }
 
     public static Finding of(Symptom symptom, MemberId member, long value) {
@@ -61,18 +88,36 @@ public record Finding(
     }
 
     public Finding withDetail(String newDetail, RepairAction newAction) {
-        return new Finding(symptom, member, peers, value, newDetail, newAction, source);
+        return new Finding(symptom, member, peers, value, newDetail, newAction, source, clues);
     }
 
     public Finding from(Source newSource) {
-        return new Finding(symptom, member, peers, value, detail, action, newSource);
+        return new Finding(symptom, member, peers, value, detail, action, newSource, clues);
+    }
+
+    public Finding withClues(Clues newClues) {
+        return new Finding(symptom, member, peers, value, detail, action, source, newClues);
+    }
+
+    Finding onClientPort() {
+        return withDetail(CLIENT_PORT, action);
+    }
+
+    /** Returns whether it is about connections to a client port. */
+    public boolean isAboutClientPort() {
+        return source.clientPort() || (is(Symptom.Category.CONNECTION) && detail.equals(CLIENT_PORT));
+    }
+
+    /** Returns whether the member is at either end of it. */
+    public boolean involves(MemberId id) {
+        return member.equals(id) || peers.contains(id);
     }
 
     /** Combines the findings that differ only in their peers, and keeps the largest value. */
     static List<Finding> merge(Stream<Finding> findings) {
-        Map<Symptom, Finding> merged = new EnumMap<>(Symptom.class);
+        Map<List<Object>, Finding> merged = new LinkedHashMap<>();
         findings.forEach(finding -> merged.merge(
-                finding.symptom,
+                List.of(finding.symptom, finding.detail),
                 finding,
                 (first, next) -> of(
                                 first.symptom,
@@ -80,6 +125,7 @@ public record Finding(
                                 Stream.concat(first.peers.stream(), next.peers.stream())
                                         .toList(),
                                 Math.max(first.value, next.value))
+                        .withDetail(first.detail, first.action)
                         .from(first.source)));
         return List.copyOf(merged.values());
     }
@@ -95,7 +141,7 @@ public record Finding(
 
     /** Returns whether this host has failed to connect to a peer port, which may be its own. */
     public boolean isLocalPeerFailure() {
-        return is(Symptom.Category.CONNECTION) && source.equals(Source.LOCAL);
+        return is(Symptom.Category.CONNECTION) && !isReported() && !isAboutClientPort();
     }
 
     /** Returns whether this host has failed to connect to the peer port of another member. */
@@ -120,9 +166,14 @@ public record Finding(
         long others = peers.stream().filter(peer -> !peer.equals(member)).count();
         boolean affectsAll = others > 1 && others == view.observations().size() - 1;
         return switch (symptom) {
-            case CERTIFICATE_UNUSABLE, CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, CA_NOT_RELOADED, NOT_TLS -> peers;
-            case CERTIFICATE_REJECTED, ETCD_CANNOT_CONNECT -> List.of(member);
-            case DISCONNECTED ->
+            case CERTIFICATE_UNUSABLE,
+                    CERTIFICATE_EXPIRED,
+                    CERTIFICATE_NAMES,
+                    CA_NOT_RELOADED,
+                    NOT_TLS,
+                    NOT_A_PEER_PORT -> peers;
+            case CERTIFICATE_REJECTED, ETCD_CANNOT_CONNECT, DIVERGED -> List.of(member);
+            case DISCONNECTED, DIVERGED_WITHOUT_MAJORITY ->
                 Stream.concat(Stream.of(member), peers.stream()).toList();
             case ELECTIONS -> List.of();
             default -> peers.isEmpty() || affectsAll ? List.of(member) : peers;
@@ -134,11 +185,12 @@ public record Finding(
      * has stopped responding since.
      */
     public boolean explainsOutageOf(Member other, ClusterView view) {
-        if (!member.equals(other.id()) && !suspects(view).contains(other.id())) {
+        if (symptom.isEvidence()
+                || (!member.equals(other.id()) && !suspects(view).contains(other.id()))) {
             return false;
         }
         return switch (symptom) {
-            case DISCONNECTED, FLAPPING, ELECTIONS, CRASHED, CERTIFICATE_EXPIRY -> false;
+            case DISCONNECTED, FLAPPING, ELECTIONS, CRASHED, CLOCK_SKEW, CERTIFICATE_EXPIRY -> false;
             case CRASHING -> true;
             default -> is(Symptom.Category.FAULT) || view.liveness(other) == Liveness.ALIVE;
         };
@@ -146,16 +198,49 @@ public record Finding(
 
     /** Returns the finding as a sentence without a final period. */
     public String describe(ClusterView view) {
-        Map<String, String> values = Map.of(
-                "member", name(member, view),
-                "peers", peers.stream().map(peer -> name(peer, view)).sorted().collect(Collectors.joining(", ")),
-                "value", Long.toString(value),
-                "state", view.find(member).filter(view::isServing).isPresent() ? "unhealthy" : "down",
-                "cause", describeCause(),
-                "exit", describeExit());
         return PLACEHOLDER
                 .matcher(symptom.template())
-                .replaceAll(match -> Matcher.quoteReplacement(values.getOrDefault(match.group(1), "")));
+                .replaceAll(match -> Matcher.quoteReplacement(describe(match.group(1), view)));
+    }
+
+    private String describe(String placeholder, ClusterView view) {
+        return switch (placeholder) {
+            case "member" -> name(member, view);
+            case "peers" ->
+                peers.stream().map(peer -> name(peer, view)).sorted().collect(Collectors.joining(", "));
+            case "peerUrl" ->
+                peers.stream()
+                        .flatMap(peer -> view.find(peer).stream())
+                        .flatMap(peer -> peer.peerUrls().stream())
+                        .map(URI::toString)
+                        .findFirst()
+                        .orElse("");
+            case "value" -> Long.toString(value);
+            case "state" -> view.find(member).filter(view::isServing).isPresent() ? "unhealthy" : "down";
+            case "cause" -> describeCause();
+            case "named" -> clues.items().isEmpty() ? "" : "; the error concerns " + ConfigItem.describe(clues.items());
+            case "items" -> ConfigItem.describe(clues.items());
+            case "caSetting" -> isAboutClientPort() ? "its ETCD_TRUSTED_CA_FILE" : "its ETCD_PEER_TRUSTED_CA_FILE";
+            case "exit" -> describeExit();
+            case "rejection" -> Rejection.describe(detail);
+            case "requests" -> describeRequests();
+            default -> throw new IllegalArgumentException(placeholder);
+        };
+    }
+
+    /** The meanings are those of api/v3rpc/rpctypes/error.go in etcd. */
+    private String describeRequests() {
+        Matcher request = FAILED_REQUEST.matcher(detail);
+        if (!request.matches()) {
+            return "requests a minute";
+        }
+        boolean write = request.group(1).equals("Put") || request.group(1).equals("Txn");
+        String usualCause = switch (request.group(2)) {
+            case "InvalidArgument" -> write ? ", as when they are too large for max-request-bytes" : "";
+            case "NotFound" -> ", as when their lease has expired";
+            default -> "";
+        };
+        return request.group(1) + " requests a minute with " + request.group(2) + usualCause;
     }
 
     /** Like {@link #describe}, but as a complete sentence that includes the source. */
@@ -200,7 +285,7 @@ public record Finding(
             case UNIT_UNUSABLE, UNIT_SETUP_FAILED -> "systemd cannot run etcd";
             case PORT_IN_USE -> "its port is in use";
             case ADDRESS_NOT_AVAILABLE -> "its address has changed";
-            case TLS_FILES, CERTIFICATE_AND_KEY_SWAPPED -> "etcd cannot load its TLS files";
+            case TLS_FILES -> "etcd cannot load its TLS files";
             case CERTIFICATE_EXPIRED -> "its certificate has expired";
             case SETTINGS_REJECTED -> "etcd rejects its settings";
             case MEMBER_STALLED -> "it does not keep up";
@@ -217,7 +302,8 @@ public record Finding(
             case NO_CERTIFICATE_FOR_HTTPS -> "it has no certificate for an HTTPS URL";
             case NAME_NOT_IN_INITIAL_CLUSTER -> "its name is not in initial-cluster";
             case PEER_URL_NOT_IN_INITIAL_CLUSTER -> "its peer URL is not in initial-cluster";
-            case INITIAL_CLUSTER_MISMATCH, PEER_URL_MISMATCH -> "its initial-cluster does not match the member list";
+            case INITIAL_CLUSTER_MISMATCH -> "its initial-cluster does not match the member list";
+            case PEER_URL_MISMATCH -> "a peer URL in its settings differs from the member list";
             case BOOTSTRAP_PEERS_UNREACHABLE -> "it cannot reach a peer to join";
             case HOST_NOT_FOUND -> "a host name does not resolve";
             case VERSION_TOO_OLD, V2_LEFTOVERS, REMOVAL_APPLIED_TWICE -> "its version of etcd cannot use its data";

@@ -91,16 +91,43 @@ public final class HealthReporter {
         all.addAll(HealthReport.isNodeWorse(cluster, nodeHealth) ? nodeReasons : clusterReasons);
         all.addAll(clusterReasons);
         all.addAll(nodeReasons);
+        boolean hasProblem = !all.isEmpty();
+        if (hasProblem) {
+            all.addAll(1, describeChanges(view));
+        }
         // A finding of this host that is also one of its checks is reported as that check.
         view.findings().stream()
+                .filter(finding -> finding.symptom() != Symptom.CHANGED)
                 .filter(finding -> finding.isWarning(view)
                         && (finding.isReported() || !finding.symptom().isCheck()))
                 .forEach(finding -> all.add(Reason.warning(ReasonKind.FINDING, finding.describeWithSource(view))
-                        .about(suspects(finding, view))));
+                        .about(suspects(finding, view))
+                        .withLogLine(finding.clues().logLine().orElse(null))
+                        // Without its quotation, it adds nothing to a problem.
+                        .consequenceIf(
+                                hasProblem && finding.isReported() && finding.symptom() == Symptom.REPEATED_WARNING)));
         Map<String, Reason> distinct = new LinkedHashMap<>();
         all.forEach(reason -> distinct.putIfAbsent(reason.message(), reason));
         return new HealthReport(cluster, members(view), nodeHealth, null, null)
                 .withReasons(List.copyOf(distinct.values()));
+    }
+
+    /** A change follows the headline, but affects no verdict. Only its own host has the values. */
+    private static List<Reason> describeChanges(ClusterView view) {
+        List<Finding> changes = view.findings().stream()
+                .filter(finding -> finding.symptom() == Symptom.CHANGED)
+                .toList();
+        List<Reason> reasons = new ArrayList<>();
+        for (Finding change : changes) {
+            String details = String.join(" ", change.clues().details());
+            String message = change.isReported()
+                    ? change.describeWithSource(view)
+                    : "Changed since this member last worked: " + details;
+            reasons.add(
+                    change.isReported() ? reasons.size() : 0,
+                    Reason.problem(ReasonKind.FINDING, message).about(suspects(change, view)));
+        }
+        return reasons;
     }
 
     private static boolean outranksDiagnosis(Reason reason) {
@@ -151,7 +178,9 @@ public final class HealthReporter {
     private static List<Reason> clusterReasons(ClusterView view, AdditionalReasons additional) {
         boolean unavailable = view.quorum() != Quorum.SERVING;
         List<Reason> reasons = clusterWideFindings(view);
-        describeQuorum(view).ifPresent(message -> reasons.add(Reason.problem(ReasonKind.QUORUM, message)));
+        describeQuorum(view)
+                .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.QUORUM, message)
+                        .consequenceIf(view.replacementCluster().isPresent())));
         List<Member> members = view.members().map(MemberList::members).orElse(List.of()).stream()
                 .sorted(Comparator.comparing(Member::name))
                 .toList();
@@ -265,7 +294,7 @@ public final class HealthReporter {
     /** Returns whether a finding says why the member is unhealthy, which makes the failed request a detail. */
     private static boolean isExplained(Member member, ClusterView view) {
         return view.findingsAbout(member).stream()
-                .anyMatch(finding -> finding.source().clientPort()
+                .anyMatch(finding -> finding.isAboutClientPort()
                         || (finding.is(Symptom.Category.FAULT)
                                 && (finding.id() == DiagnosisId.ROLLED_BACK
                                         || !view.rolledBackMembers().containsKey(member.id()))));
@@ -283,10 +312,22 @@ public final class HealthReporter {
                         finding.describe(view),
                         Reason.problem(ReasonKind.FINDING, finding.describeWithSource(view))
                                 .about(suspects(finding, view))
-                                .consequenceIf(diagnosed));
+                                .consequenceIf(diagnosed || followsFromOwnAddress(finding, view)));
             }
         }
         return List.copyOf(reasons.values());
+    }
+
+    /** A member that does not listen where it should explains the failed connections to that port. */
+    private static boolean followsFromOwnAddress(Finding finding, ClusterView view) {
+        return finding.is(Symptom.Category.CONNECTION)
+                && !finding.symptom().isOwnAddress()
+                && !finding.peers().isEmpty()
+                && finding.peers().stream()
+                        .allMatch(peer -> view.findings().stream()
+                                .anyMatch(own -> own.symptom().isOwnAddress()
+                                        && own.member().equals(peer)
+                                        && own.isAboutClientPort() == finding.isAboutClientPort()));
     }
 
     private static List<String> suspects(Finding finding, ClusterView view) {
@@ -562,11 +603,16 @@ public final class HealthReporter {
         }
         // Without a quorum, no read succeeds, and a starting member does not respond.
         boolean expected = additional.accountsFor(member, view)
+                || view.replacementCluster().isPresent()
                 || (view.quorum() == Quorum.UNKNOWN && additional.diagnosis().isPresent())
                 || (member.isStarted() && isMissing(member, view))
                 || (lacksQuorum(view)
                         && (view.isLocal(member) || view.status(member.id()).isPresent()));
+        boolean silent = member.isStarted() && !view.isLocal(member) && view.liveness(member) == Liveness.UNKNOWN;
         view.unavailableReason(member, view.name(member))
+                .map(message -> silent
+                        ? view.name(member) + " is unreachable on all of its ports: its host is down or cut off"
+                        : message)
                 .ifPresent(message -> reasons.add(
                         about(member, ReasonKind.MEMBER, message + ".").consequenceIf(expected || rollback != null)));
         return reasons;

@@ -169,7 +169,8 @@ public final class HighWaterMarks {
         }
 
         public String describeMemberLoss() {
-            return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + actual.describe()
+            return memberName + " (" + memberId + ") was rolled back: "
+                    + (actual.index() == 0 ? "its data was missing" : "its WAL ended at " + actual.describe())
                     + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
                     + expected.observedAt() + ")" + describeSource();
         }

@@ -13,9 +13,14 @@ import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.time.Time;
 import java.net.URI;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.OffsetDateTime;
+import java.time.format.DateTimeParseException;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -28,6 +33,14 @@ public final class PeerDialer {
 
     /** etcd's default heartbeat interval, which its documentation wants to be about one round trip. */
     private static final long DEFAULT_HEARTBEAT_MILLIS = 100;
+
+    /** More than fits into a packet of 1500 bytes, so that a request shows a wrong MTU. */
+    static final int PADDING = 4000;
+
+    /** The difference at which etcd itself warns (probing_status.go). */
+    private static final Duration MAX_CLOCK_SKEW = Duration.ofSeconds(1);
+
+    private static final Pattern PEER_TIME = Pattern.compile("\"Now\":\"([^\"]{20,40})\"");
 
     private record Client(Optional<TlsFiles> files, Optional<ClientTls> tls, EtcdHttp http) {}
 
@@ -67,6 +80,10 @@ public final class PeerDialer {
      * tries them in turn. Blocks for up to {@link #TIMEOUT} for each URL that does not respond.
      */
     public Optional<Finding> dial(MemberId local, Member peer) {
+        return dial(local, peer, PADDING);
+    }
+
+    Optional<Finding> dial(MemberId local, Member peer, int padding) {
         Optional<Finding> failure = Optional.empty();
         for (URI url : peer.peerUrls()) {
             if (UrlHost.port(url) < 0
@@ -74,12 +91,13 @@ public final class PeerDialer {
                     || (peer.id().equals(local) && !network.isSameForAllHosts(url))) {
                 return Optional.empty();
             }
-            Optional<Finding> result = dial(local, peer.id(), url);
+            Optional<Finding> result = dial(local, peer.id(), url, padding);
             if (result.isPresent()
+                    && !result.get().is(Symptom.Category.WARNING)
                     && result.get().symptom() != Symptom.NO_RESPONSE
                     && result.get().symptom() != Symptom.UNREACHABLE) {
                 // A member that is stopping also aborts connections, and one lost packet looks like a slow network.
-                result = dial(local, peer.id(), url);
+                result = dial(local, peer.id(), url, padding);
             }
             if (result.filter(finding -> finding.is(Symptom.Category.CONNECTION))
                     .isEmpty()) {
@@ -90,16 +108,40 @@ public final class PeerDialer {
         return failure;
     }
 
-    private Optional<Finding> dial(MemberId local, MemberId peer, URI url) {
+    private Optional<Finding> dial(MemberId local, MemberId peer, URI url, int padding) {
         try {
-            // With TLS 1.3, a rejected client certificate is reported only after the handshake.
-            long roundTripMillis =
-                    client().http().probe(url, "/version", TIMEOUT).toMillis();
-            return roundTripMillis > maxRoundTripMillis() && !peer.equals(local)
-                    ? Optional.of(Finding.of(Symptom.SLOW_NETWORK, local, List.of(peer), roundTripMillis))
-                    : Optional.empty();
+            Instant before = time.now();
+            // Only a peer port serves this path. With TLS 1.3, a rejected client certificate is reported only after the
+            // handshake.
+            EtcdHttp.ProbeResponse response = client().http().probe(url, "/raft/probing", padding, TIMEOUT);
+            if (response.status() == 400 || response.status() == 404) {
+                return Optional.of(Finding.of(Symptom.NOT_A_PEER_PORT, local, List.of(peer), UrlHost.port(url)));
+            }
+            long roundTripMillis = response.roundTrip().toMillis();
+            if (roundTripMillis > maxRoundTripMillis() && !peer.equals(local)) {
+                return Optional.of(Finding.of(Symptom.SLOW_NETWORK, local, List.of(peer), roundTripMillis));
+            }
+            return Optional.of(clockSkew(response, before, time.now()))
+                    .filter(skew -> skew.compareTo(MAX_CLOCK_SKEW) > 0)
+                    .map(skew -> Finding.of(
+                            Symptom.CLOCK_SKEW,
+                            local,
+                            List.of(peer),
+                            skew.plusMillis(500).toSeconds()));
         } catch (EtcdHttp.ProbeException e) {
             return classify(e, url).map(symptom -> Finding.of(symptom, local, List.of(peer), UrlHost.port(url)));
+        }
+    }
+
+    /** Returns by how much the peer's time lies outside the request, so that a slow response is no difference. */
+    private static Duration clockSkew(EtcdHttp.ProbeResponse response, Instant before, Instant after) {
+        Matcher match = PEER_TIME.matcher(response.text());
+        try {
+            Instant peerTime =
+                    match.find() ? OffsetDateTime.parse(match.group(1)).toInstant() : before;
+            return peerTime.isBefore(before) ? Duration.between(peerTime, before) : Duration.between(after, peerTime);
+        } catch (DateTimeParseException e) {
+            return Duration.ZERO;
         }
     }
 
@@ -120,7 +162,7 @@ public final class PeerDialer {
             case CONNECT -> Optional.of(Symptom.UNREACHABLE);
             case REFUSED -> Optional.of(Symptom.REFUSED);
             case TIMEOUT -> Optional.of(Symptom.NO_RESPONSE);
-            case HANDSHAKE, RESPONSE -> secure ? classifyTls(error) : Optional.of(Symptom.REFUSED);
+            case HANDSHAKE, RESPONSE -> secure ? classifyTls(error) : Optional.of(Symptom.NOT_A_PEER_PORT);
         };
     }
 
@@ -128,7 +170,7 @@ public final class PeerDialer {
         // Without etcd's own files, as with peer-auto-tls, a handshake says nothing about etcd's.
         ClientTls tls = client().tls().filter(files -> files.error().isEmpty()).orElse(null);
         if (tls == null) {
-            return Optional.empty();
+            return TlsFailure.of(error).filter(TlsFailure.NOT_TLS::equals).map(Symptom::of);
         }
         Optional<TlsFailure> failure = TlsFailure.of(error);
         if (failure.isEmpty() && error.stage() == EtcdHttp.Stage.RESPONSE) {

@@ -149,6 +149,7 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
     public Optional<MemberObservation> bestLeader() {
         List<Member> serving = voters.stream().filter(cluster::isServing).toList();
         return serving.stream()
+                .filter(voter -> !cluster.isDiverged(voter))
                 .max(Comparator.comparingLong((Member leader) -> countVotes(leader, serving, Answer.YES))
                         .thenComparingLong(leader -> cluster.status(leader.id())
                                 .map(MemberStatus::raftAppliedIndex)

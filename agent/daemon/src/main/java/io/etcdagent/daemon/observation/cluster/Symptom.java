@@ -10,9 +10,30 @@ import io.etcdagent.protocol.WireEnum;
  */
 public enum Symptom implements WireEnum {
     /** The member does not serve. The detail is the {@link DiagnosisId} of the cause. */
-    DOWN(Category.FAULT, DiagnosisId.UNKNOWN_ERROR, "{member} is {state} because {cause}"),
+    DOWN(Category.FAULT, DiagnosisId.UNKNOWN_ERROR, "{member} is {state} because {cause}{named}"),
     FROZEN(Category.FAULT, DiagnosisId.PROCESS_FROZEN, "The etcd process of {member} is suspended by a signal"),
     DISK_HUNG(Category.FAULT, DiagnosisId.DISK_HUNG, "The disk of {member} hangs"),
+
+    /** The peers are the majority, whose data is the same. */
+    DIVERGED(Category.FAULT, DiagnosisId.DIVERGED, "The data of {member} differs from that of {peers}"),
+    DIVERGED_WITHOUT_MAJORITY(
+            Category.FAULT,
+            DiagnosisId.DIVERGED,
+            "The data of {member} differs from that of {peers}, and no majority shows which is right"),
+
+    // A member's own addresses. Its only peer is itself, and the value is the port.
+    CLIENT_URL_MISMATCH(
+            Category.CONNECTION,
+            DiagnosisId.URL_MISMATCH,
+            "{member} does not serve its client URL on port {value}: ETCD_LISTEN_CLIENT_URLS does not cover ETCD_ADVERTISE_CLIENT_URLS"),
+    CLIENT_URL_LOOPBACK(
+            Category.CONNECTION,
+            DiagnosisId.URL_MISMATCH,
+            "Other hosts cannot use the client URL of {member}: ETCD_ADVERTISE_CLIENT_URLS has only a loopback address"),
+    PEER_URL_MISMATCH(
+            Category.CONNECTION,
+            DiagnosisId.URL_MISMATCH,
+            "The member list has the peer URL {peerUrl} for {member}, which ETCD_LISTEN_PEER_URLS does not cover"),
 
     // The value is the port. A restart is the remedy for CA_NOT_RELOADED only if no certificate is at fault.
     CERTIFICATE_UNUSABLE(
@@ -38,8 +59,20 @@ public enum Symptom implements WireEnum {
     CA_NOT_RELOADED(
             Category.CONNECTION,
             DiagnosisId.CA_NOT_RELOADED,
-            "The running etcd of {peers} has not loaded the CA that {member} uses on port {value}"),
+            "The running etcd of {peers} has not loaded the CA that {member} uses on port {value}; see {caSetting}"),
     NOT_TLS(Category.CONNECTION, DiagnosisId.TLS_REJECTED, "Port {value} of {peers} does not use TLS"),
+    NOT_A_PEER_PORT(
+            Category.CONNECTION,
+            DiagnosisId.URL_MISMATCH,
+            "The peer URL {peerUrl} of {peers} leads to another scheme or service"),
+    PACKET_LOSS(
+            Category.CONNECTION,
+            DiagnosisId.PACKET_LOSS,
+            "The network loses packets between {member} and port {value} of {peers}"),
+    LARGE_PACKETS_LOST(
+            Category.CONNECTION,
+            DiagnosisId.PACKET_LOSS,
+            "Only large packets from {member} to port {value} of {peers} are lost, as with a wrong MTU"),
     HOST_NOT_FOUND(Category.CONNECTION, DiagnosisId.HOST_NOT_FOUND, "{member} cannot resolve the host name of {peers}"),
     UNREACHABLE(
             Category.CONNECTION,
@@ -84,6 +117,26 @@ public enum Symptom implements WireEnum {
     /** Like {@link #DOWN}, on a host that is not on the member list. */
     UNLISTED(Category.WARNING, DiagnosisId.REMOVED, "{member} is not a member, and its etcd is down because {cause}"),
     CRASHED(Category.WARNING, DiagnosisId.CRASHED, "etcd on {member} has recently exited: {exit}"),
+    CLOCK_SKEW(
+            Category.WARNING,
+            DiagnosisId.CLOCK_DRIFT,
+            "The clock of {member} differs from that of {peers} by {value} s"),
+
+    // Evidence. A change is only a suspect, and any client can make etcd log or count an error.
+    /** Made only while the member is unwell. The action is {@code START} if the files have been reverted since etcd started. */
+    CHANGED(Category.WARNING, DiagnosisId.CHANGED, "Changed on {member} since it last worked: {items}"),
+    /** The detail is a {@link Rejection}. */
+    REJECTS_CONNECTIONS(
+            Category.WARNING,
+            DiagnosisId.REJECTED_CONNECTIONS,
+            "etcd on {member} has rejected {value} or more connections within a minute, because {rejection}"),
+    REPEATED_WARNING(
+            Category.WARNING,
+            DiagnosisId.REPEATED_WARNING,
+            "etcd on {member} has logged the same warning {value} or more times within a minute"),
+    /** The detail is the gRPC method and status, such as {@code Put-NotFound}. */
+    FAILING_REQUESTS(Category.WARNING, DiagnosisId.FAILING_REQUESTS, "etcd on {member} refuses {value} {requests}"),
+
     // These are the critical health checks of the same name.
     MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
     OPEN_FILES(Category.WARNING, DiagnosisId.OPEN_FILES, "etcd on {member} is out of file descriptors"),
@@ -128,6 +181,16 @@ public enum Symptom implements WireEnum {
 
     public Category category() {
         return category;
+    }
+
+    /** Returns whether it is what has changed, or what etcd itself says. */
+    public boolean isEvidence() {
+        return compareTo(CHANGED) >= 0 && compareTo(FAILING_REQUESTS) <= 0;
+    }
+
+    /** Returns whether a member's own URLs contradict each other. */
+    public boolean isOwnAddress() {
+        return this == CLIENT_URL_MISMATCH || this == CLIENT_URL_LOOPBACK || this == PEER_URL_MISMATCH;
     }
 
     /** Returns whether the host that has it reports it as a health check. */

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.client.EtcdHttp;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
@@ -11,6 +12,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
+import java.util.Set;
+import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -48,9 +51,17 @@ public record EtcdMetrics(
     private static final Pattern PROBED_PEER =
             Pattern.compile("etcd_network_peer_round_trip_time_seconds_count[{]To=\"([0-9a-f]{1,16})\"[}]");
 
+    /** Omits the statuses that follow from an outage, and the many series that are still zero. */
+    private static final Pattern FAILED_REQUESTS = Pattern.compile("grpc_server_handled_total[{]grpc_code=\"("
+            + Finding.REQUEST_STATUSES + ")\",grpc_method=\"(" + Finding.REQUEST_METHODS + ")\"\\S*");
+
+    /** The agents' own reads need no permission, and Kubernetes retries a read of a compacted revision. */
+    private static final Set<String> ROUTINE_FAILURES = Set.of("Range-PermissionDenied", "Range-OutOfRange");
+
     /** Matches one line of a metric that this class reads, in the Prometheus text format. */
-    static final Pattern SAMPLE = Pattern.compile("(?:" + SNAPSHOT_SERIES + "|" + LOAD_SERIES + ") " + NUMBER
-            + "|etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
+    static final Pattern SAMPLE = Pattern.compile(
+            "(?:" + SNAPSHOT_SERIES + "|" + LOAD_SERIES + ") " + NUMBER + "|" + FAILED_REQUESTS.pattern() + " (?!0$)"
+                    + NUMBER + "|etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
 
     /**
      * What the process is doing.
@@ -58,9 +69,14 @@ public record EtcdMetrics(
      * @param slowRequests the requests that took etcd longer than 100 ms to execute
      * @param memoryBytes what Go has taken from the kernel. Excludes the database file, whose pages can be reclaimed
      * @param inactivePeers how often etcd has probed each serving peer that it does not consider connected
+     * @param failedRequests by method and status, as in {@code Put-NotFound}
      */
     public record Load(
-            double slowRequests, double cpuSeconds, double memoryBytes, Map<MemberId, Double> inactivePeers) {}
+            double slowRequests,
+            double cpuSeconds,
+            double memoryBytes,
+            Map<MemberId, Double> inactivePeers,
+            Map<String, Double> failedRequests) {}
 
     /**
      * A latency histogram.
@@ -151,12 +167,33 @@ public record EtcdMetrics(
                 optional(samples, "etcd_server_quota_backend_bytes"),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
-                        || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total"),
+                        || sum(samples, "grpc_server_started_total") > snapshotsEnded(samples),
                 new Load(
                         sum(samples, "etcd_server_slow_apply_total"),
                         sum(samples, "process_cpu_seconds_total"),
                         sum(samples, "go_memstats_sys_bytes") - sum(samples, "go_memstats_heap_released_bytes"),
-                        inactivePeers(samples, isServing)));
+                        inactivePeers(samples, isServing),
+                        failedRequests(samples)));
+    }
+
+    private static double snapshotsEnded(Map<String, Double> samples) {
+        return samples.entrySet().stream()
+                .filter(sample -> sample.getKey().startsWith("grpc_server_handled_total")
+                        && sample.getKey().contains("\"Snapshot\""))
+                .mapToDouble(Map.Entry::getValue)
+                .sum();
+    }
+
+    private static Map<String, Double> failedRequests(Map<String, Double> samples) {
+        Map<String, Double> failed = new TreeMap<>();
+        samples.forEach((name, count) -> {
+            Matcher series = FAILED_REQUESTS.matcher(name);
+            if (series.matches()) {
+                failed.put(series.group(2) + "-" + series.group(1), count);
+            }
+        });
+        failed.keySet().removeAll(ROUTINE_FAILURES);
+        return failed;
     }
 
     private static Map<MemberId, Double> inactivePeers(Map<String, Double> samples, Predicate<MemberId> isServing) {

@@ -212,6 +212,21 @@ public final class NodeMonitor implements AutoCloseable {
         }
     }
 
+    /** Asks the local etcd for the serving members that it does not consider connected. Empty if it does not say. */
+    List<MemberId> readInactivePeers() {
+        try {
+            return EtcdMetrics.read(http, sourcesSupplier.get().metricsUrls(), time.nanos(), this::isServing)
+                    .load()
+                    .inactivePeers()
+                    .keySet()
+                    .stream()
+                    .sorted()
+                    .toList();
+        } catch (IOException e) {
+            return List.of();
+        }
+    }
+
     /** Returns the results of all enabled checks. */
     public List<CheckView> checks() {
         return new HealthChecks(thresholds, cluster.get(), latest(), age(), time.now()).views();
@@ -247,6 +262,7 @@ public final class NodeMonitor implements AutoCloseable {
         boolean attentive = sick
                 || view.maxCommitIndex() != measuredIndex
                 || vitals().isBusy()
+                || vitals().hasFailedRequests()
                 || (pid != 0 && view.localId().filter(id -> !isServing(id)).isPresent())
                 || (pid != 0 && time.nanos() - processSeenNanos < interval.toNanos());
         if (pid != measuredPid

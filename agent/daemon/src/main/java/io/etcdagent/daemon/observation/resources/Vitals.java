@@ -4,10 +4,12 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
+import io.etcdagent.protocol.RepairAction;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
@@ -47,6 +49,8 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
     /** Requests are also slow while they wait for another member, but then they need no CPU. */
     private static final double MIN_BUSY_CPUS = 0.25;
 
+    private static final double MIN_FAILURES_PER_MINUTE = 4;
+
     private static final double MAX_MEMORY_PERCENT = 85;
 
     /** etcd records a round trip every 30 s for a peer that it can reach, and every 5 s otherwise, on two probers. */
@@ -63,6 +67,7 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
                         Optional.of(unreachedPeers())
                                 .filter(peers -> !peers.isEmpty())
                                 .map(peers -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, member, peers, 0)),
+                        failingRequests(member),
                         memoryPercent().map(percent -> Finding.of(Symptom.MEMORY, member, percent)))
                 .flatMap(Optional::stream)
                 .toList();
@@ -77,6 +82,34 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
         ThreadStats before = fromEnd(threads, 1);
         return last.runNanos() + last.waitNanos() - before.runNanos() - before.waitNanos()
                 > MIN_BUSY_CPUS * (double) (last.nanos() - before.nanos());
+    }
+
+    /** Returns whether requests have failed since the previous scrape, which another one has to confirm. */
+    boolean hasFailedRequests() {
+        return !failuresPerMinute(0).isEmpty();
+    }
+
+    /** A burst, as when a token has expired, is in one interval only. */
+    private Optional<Finding> failingRequests(MemberId member) {
+        Map<String, Double> earlier = failuresPerMinute(1);
+        return failuresPerMinute(0).entrySet().stream()
+                .filter(failure -> earlier.containsKey(failure.getKey()))
+                .max(Map.Entry.comparingByValue())
+                .map(failure -> Finding.of(Symptom.FAILING_REQUESTS, member, Math.round(failure.getValue()))
+                        .withDetail(failure.getKey(), RepairAction.NONE));
+    }
+
+    private Map<String, Double> failuresPerMinute(int age) {
+        if (scrapes.size() < age + 2) {
+            return Map.of();
+        }
+        EtcdMetrics end = fromEnd(scrapes, age);
+        EtcdMetrics start = fromEnd(scrapes, age + 1);
+        Map<String, Double> rates = new TreeMap<>(end.load().failedRequests());
+        rates.replaceAll((kind, count) -> count - start.load().failedRequests().getOrDefault(kind, 0.0));
+        rates.values().removeIf(count -> count < 2 || 60 * count / seconds(start, end) < MIN_FAILURES_PER_MINUTE);
+        rates.replaceAll((kind, count) -> 60 * count / seconds(start, end));
+        return rates;
     }
 
     private Optional<Symptom> hang() {

@@ -112,6 +112,7 @@ final class RepairPlannerTest {
         AGENT_REJECTED,
         REFUSING_PEER,
         RESTORED_CLUSTER,
+        DIVERGED_VOTER,
         SHORT_OUTAGE
     }
 
@@ -166,6 +167,12 @@ final class RepairPlannerTest {
                     fixture.finding(Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), 900))
                             .readFails(3);
                 case FREQUENT_ELECTIONS -> fixture.finding(Finding.of(Symptom.ELECTIONS, ClusterFixture.id(1), 5));
+                case DIVERGED_VOTER ->
+                    fixture.finding(Finding.of(
+                            Symptom.DIVERGED,
+                            ClusterFixture.id(3),
+                            List.of(ClusterFixture.id(1), ClusterFixture.id(2)),
+                            0));
                 case NO_MEMBER_LIST -> fixture.noMemberList();
                 case AGENT_REJECTED -> IntStream.rangeClosed(2, size).forEach(fixture::deniesAccess);
                 case RESTORED_CLUSTER ->
@@ -355,7 +362,8 @@ final class RepairPlannerTest {
                         false,
                         "",
                         Optional.empty(),
-                        Optional.empty());
+                        Optional.empty(),
+                        List.of());
                 Selection selection = RepairPlanner.select(
                         state, new GatePreview(state, host.observation(), world.preflight(), host.configuredMember()));
                 Plan plan = selection.plan();

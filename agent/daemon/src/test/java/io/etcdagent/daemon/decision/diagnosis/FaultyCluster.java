@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Network;
+import io.etcdagent.daemon.etcd.client.TcpStatistics;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
@@ -230,7 +231,8 @@ final class FaultyCluster implements AutoCloseable {
         try {
             Optional<LocalMember> settings = discoverMember();
             PeerDialer dialer = new PeerDialer(() -> settings, new Network(), new SystemTime());
-            return new ConnectionProbe(connections, Optional.empty(), dialer, executor, new SystemTime())
+            return new ConnectionProbe(
+                            connections, Optional.empty(), dialer, new TcpStatistics(), executor, new SystemTime())
                     .apply(view, unit, true);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

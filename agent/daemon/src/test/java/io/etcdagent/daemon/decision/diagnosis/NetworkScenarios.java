@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
 import static io.etcdagent.daemon.decision.diagnosis.ExpectedOutcome.exits;
-import static io.etcdagent.daemon.decision.diagnosis.ExpectedOutcome.keepsRunning;
 
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.testkit.EtcdProcess;
@@ -13,24 +12,11 @@ final class NetworkScenarios {
     private NetworkScenarios() {}
 
     static List<FailureScenario> all() {
-        return List.of(
-                FailureScenario.of(
-                        "one-peer-unreachable",
-                        NetworkScenarios::stopOnePeer,
-                        keepsRunning("prober detected unhealthy status|health check for peer \\w+ could not connect")
-                                .diagnosedAs(DiagnosisId.PEER_UNREACHABLE)),
-                FailureScenario.of(
-                        "no-peer-to-join",
-                        NetworkScenarios::joinWithAllPeersDown,
-                        exits(1, "cannot fetch cluster info from peer urls")
-                                .diagnosedAs(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE)));
-    }
-
-    private static void stopOnePeer(FaultyCluster cluster) {
-        cluster.healthyMembers().stream()
-                .filter(member -> member != cluster.healthyMember())
-                .forEach(EtcdProcess::stop);
-        cluster.faultyMember().start();
+        return List.of(FailureScenario.of(
+                "no-peer-to-join",
+                NetworkScenarios::joinWithAllPeersDown,
+                exits(1, "cannot fetch cluster info from peer urls")
+                        .diagnosedAs(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE)));
     }
 
     private static void joinWithAllPeersDown(FaultyCluster cluster) {

@@ -36,9 +36,10 @@ class PeerConnectivityGateTest {
         ClusterFixture cluster = ClusterFixture.of(3).peerFails(Symptom.REFUSED, 1);
 
         assertTrue(allowsStop(cluster));
-        assertFalse(PeerConnectivityGate.afterStart(cluster.cluster(), Set.of()).passed());
+        assertFalse(PeerConnectivityGate.afterStart(cluster.cluster(), List.of(), Set.of())
+                .passed());
         assertTrue(PeerConnectivityGate.afterStart(
-                        ClusterFixture.of(3).peerFails(Symptom.REFUSED, 2).cluster(), Set.of())
+                        ClusterFixture.of(3).peerFails(Symptom.REFUSED, 2).cluster(), List.of(), Set.of())
                 .passed());
     }
 
@@ -60,6 +61,13 @@ class PeerConnectivityGateTest {
     void afterStart_soleMemberWithUnusedPeerUrl_passes() {
         ClusterView cluster = ClusterFixture.of(1).peerFails(Symptom.REFUSED, 1).cluster();
 
-        assertTrue(PeerConnectivityGate.afterStart(cluster, Set.of()).passed());
+        assertTrue(PeerConnectivityGate.afterStart(cluster, List.of(), Set.of()).passed());
+    }
+
+    @Test
+    void afterStart_etcdHasNotReachedPeer_fails() {
+        assertFalse(
+                PeerConnectivityGate.afterStart(ClusterFixture.of(3).cluster(), List.of(ClusterFixture.id(2)), Set.of())
+                        .passed());
     }
 }

@@ -106,7 +106,7 @@ class EtcdHttpTest {
     void probe_returnsBeforeConnectionCloses() {
         trickle("HTTP/1.0 200 OK\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
 
-        assertDoesNotThrow(() -> http.probe(url(), "/x", Duration.ofSeconds(10)));
+        assertDoesNotThrow(() -> http.probe(url(), "/x", 0, Duration.ofSeconds(10)));
     }
 
     /** A single TLS record takes many reads, each of which would restart SO_TIMEOUT. */

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Network;
+import io.etcdagent.daemon.etcd.client.TcpStatistics;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.EtcdCommand;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -151,7 +152,7 @@ class ConnectionProbeIT {
     }
 
     private ConnectionProbe probe(TestConnections connections, Optional<ClientTls> tls, PeerDialer dialer) {
-        return new ConnectionProbe(connections, tls, dialer, executor, new SystemTime());
+        return new ConnectionProbe(connections, tls, dialer, new TcpStatistics(), executor, new SystemTime());
     }
 
     /** Returns whether both ports of that many members fail in the same way. */

@@ -58,7 +58,7 @@ class EtcdMetricsTest {
                         OptionalDouble.of(2_147_483_648.0),
                         OptionalDouble.of(1234),
                         false,
-                        new EtcdMetrics.Load(7, 0, 0, Map.of())),
+                        new EtcdMetrics.Load(7, 0, 0, Map.of(), Map.of())),
                 parse(PAGE, 5));
     }
 

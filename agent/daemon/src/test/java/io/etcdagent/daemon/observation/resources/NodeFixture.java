@@ -221,7 +221,7 @@ final class NodeFixture {
                 absent,
                 absent,
                 false,
-                new EtcdMetrics.Load(0, 0, 0, Map.of()));
+                new EtcdMetrics.Load(0, 0, 0, Map.of(), Map.of()));
     }
 
     private static Histogram histogram(long fast, long slow) {

@@ -27,6 +27,7 @@ class VitalsTest {
     private long slowSyncs;
     private double slowRequests;
     private double cpuSeconds;
+    private double failedPuts;
     private Map<MemberId, Double> inactivePeers = Map.of();
 
     VitalsTest() {
@@ -48,7 +49,8 @@ class VitalsTest {
                 OptionalDouble.empty(),
                 OptionalDouble.empty(),
                 false,
-                new EtcdMetrics.Load(slowRequests, cpuSeconds, 900, inactivePeers)));
+                new EtcdMetrics.Load(
+                        slowRequests, cpuSeconds, 900, inactivePeers, Map.of("Put-NotFound", failedPuts))));
     }
 
     private List<Symptom> symptoms(long memoryLimit) {
@@ -134,6 +136,18 @@ class VitalsTest {
         }
 
         assertEquals(List.of(expected), symptoms(0));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"5, 5, true", "0, 50, false", "50, 0, false", "1, 1, false"})
+    void findings_failedRequests_countOnlyIfTheyGoOn(double first, double second, boolean expected) {
+        scrapeAfter(15);
+        failedPuts += first;
+        scrapeAfter(15);
+        failedPuts += second;
+        scrapeAfter(15);
+
+        assertEquals(expected, symptoms(0).contains(Symptom.FAILING_REQUESTS));
     }
 
     @Test

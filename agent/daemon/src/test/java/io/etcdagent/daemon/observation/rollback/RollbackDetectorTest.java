@@ -72,7 +72,9 @@ class RollbackDetectorTest {
         if (rolledBack) {
             String message = Objects.requireNonNull(losses.members().get(LOCAL_ID));
             assertTrue(message.contains("had reached term 7, index 100 (2026-11-27T03:00:0"), message);
-            assertTrue(message.contains("ended at term " + lastTerm + ", index " + lastIndex + " when"), message);
+            String actual =
+                    lastIndex == 0 ? "its data was missing" : "ended at term " + lastTerm + ", index " + lastIndex;
+            assertTrue(message.contains(actual + " when"), message);
         }
         assertEquals(losses, open().losses(), "after an agent restart");
     }

@@ -20,6 +20,7 @@ record InodeAttributes(Inode inode) implements PosixFileAttributes, BasicFileAtt
             case "dev" -> inode.volume().device();
             case "ino" -> inode.number();
             case "size" -> size();
+            case "uid", "gid", "mode" -> 0;
             case "ctime", "lastModifiedTime" -> lastModifiedTime();
             default -> throw new UnsupportedOperationException("the attribute " + attribute + " is not simulated");
         };

@@ -1,0 +1,149 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.coordination.SharedState;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Compares the settings that should be equal on all hosts, as the agents have registered them. A difference is only a
+ * warning, and any client of etcd can forge one.
+ */
+public final class Differences {
+
+    static final String CHECK_ID = "differences";
+
+    private static final Logger log = LoggerFactory.getLogger(Differences.class);
+
+    private static final String CLIENT_AUTH = "client-cert-auth";
+    private static final String QUOTA = "quota-backend-bytes";
+    private static final String CLUSTER_KEY = "cluster-key";
+
+    /** With etcd's defaults, in milliseconds. */
+    private static final Map<String, String> TIMEOUTS = Map.of("heartbeat-interval", "100", "election-timeout", "1000");
+
+    /** How each setting is named in a message, in the order of the message. */
+    private static final List<Map.Entry<String, String>> NAMES = List.of(
+            Map.entry("heartbeat-interval", "etcd's heartbeat-interval"),
+            Map.entry("election-timeout", "etcd's election-timeout"),
+            Map.entry(QUOTA, "etcd's quota-backend-bytes"),
+            Map.entry(CLIENT_AUTH, "etcd's authentication of clients by certificate"),
+            Map.entry(AgentView.GUARD, "The guard"),
+            Map.entry(AgentView.BACKUP_INTERVAL, "The backup interval"),
+            Map.entry(CLUSTER_KEY, "The cluster key"));
+
+    private final AgentRegistry registry;
+    private final AtomicBoolean outdated = new AtomicBoolean(true);
+    private volatile List<AgentView> agents = List.of();
+
+    /** Reads the registry on the thread of the shared state, whenever it has changed. */
+    public Differences(AgentRegistry registry, SharedState etcd, Keys keys) {
+        this.registry = registry;
+        etcd.addListener(keys.agents(), () -> outdated.set(true));
+        etcd.addPollTask(this::refresh);
+    }
+
+    /** Returns this host's settings for {@link AgentView#settings}. Those of etcd are left out if they are not certain. */
+    public static Map<String, String> localSettings(
+            Optional<LocalMember> member, boolean guarded, Optional<Duration> backupInterval) {
+        Map<String, String> values = new TreeMap<>();
+        values.put(AgentView.GUARD, onOrOff(guarded));
+        values.put(
+                AgentView.BACKUP_INTERVAL,
+                backupInterval
+                        .map(interval ->
+                                interval.toString().substring("PT".length()).toLowerCase(Locale.ROOT))
+                        .orElse("off"));
+        member.filter(local -> local.settings().isCertain()).ifPresent(local -> {
+            EtcdSettings settings = local.settings();
+            TIMEOUTS.forEach((name, fallback) ->
+                    values.put(name, settings.get(name).map(SourcedValue::value).orElse(fallback)));
+            values.put(
+                    QUOTA,
+                    local.quotaBytes().isPresent()
+                            ? Long.toString(local.quotaBytes().getAsLong())
+                            : "off");
+            values.put(CLIENT_AUTH, onOrOff(settings.isEnabled(CLIENT_AUTH) || settings.isSet("trusted-ca-file")));
+        });
+        values.values().removeIf(value -> !FieldRules.isId(value));
+        return values;
+    }
+
+    private static String onOrOff(boolean on) {
+        return on ? "on" : "off";
+    }
+
+    private void refresh() {
+        try {
+            if (outdated.getAndSet(false)) {
+                agents = registry.agents();
+            }
+        } catch (CoordinationException e) {
+            outdated.set(true);
+            log.debug("The agents are unknown: {}", e.getMessage());
+        }
+    }
+
+    /** Returns the check if anything differs. Does not block. */
+    Optional<CheckView> check(ClusterView view) {
+        return compare(agents, view);
+    }
+
+    static Optional<CheckView> compare(List<AgentView> agents, ClusterView view) {
+        List<String> sentences = new ArrayList<>();
+        for (Map.Entry<String, String> setting : NAMES) {
+            Map<String, Set<String>> hostsByValue = new TreeMap<>();
+            for (AgentView agent : agents) {
+                Optional<String> value = setting.getKey().equals(CLUSTER_KEY)
+                        ? Optional.of(Objects.requireNonNullElse(agent.clusterKeyId(), "missing"))
+                        : agent.setting(setting.getKey());
+                view.find(MemberId.parse(agent.memberId()))
+                        .ifPresent(member -> value.ifPresent(known -> hostsByValue
+                                .computeIfAbsent(known, key -> new TreeSet<>())
+                                .add(NextStep.sanitizeName(member.hostName()))));
+            }
+            if (hostsByValue.size() > 1) {
+                sentences.add(setting.getValue() + " differs: "
+                        + hostsByValue.entrySet().stream()
+                                .map(entry -> entry.getKey() + " on " + String.join(", ", entry.getValue()))
+                                .collect(Collectors.joining("; "))
+                        + ".");
+            }
+        }
+        return sentences.isEmpty()
+                ? Optional.empty()
+                : Optional.of(new CheckView(
+                        CHECK_ID,
+                        CheckState.WARNING,
+                        String.join(" ", sentences),
+                        (double) sentences.size(),
+                        null,
+                        "count",
+                        "A host that was replaced or edited by hand loses such settings silently.",
+                        "Use the same settings on all hosts."));
+    }
+}

@@ -1,0 +1,159 @@
+package io.etcdagent.daemon.decision.advice;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
+import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.RepairAction;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * Puts the undoing of a change on this host ahead of a plan. A change is only a suspect, so it gives way to whatever is
+ * proven and cannot be its effect. Performs no I/O.
+ */
+final class UndoPlanner {
+
+    /** The settings that decide where etcd looks for its data. */
+    private static final Set<ConfigItem> STORAGE =
+            Set.of(ConfigItem.setting("data-dir"), ConfigItem.setting("wal-dir"));
+
+    private final Assessment state;
+    private final GatePreview gates;
+    private final Finding change;
+    private final ClusterView cluster;
+
+    private UndoPlanner(Assessment state, GatePreview gates, Finding change) {
+        this.state = state;
+        this.gates = gates;
+        this.change = change;
+        this.cluster = state.cluster();
+    }
+
+    /**
+     * Returns the plan, or empty if no change could explain the trouble.
+     *
+     * @param otherwise the plan for the case that the change was intended
+     */
+    static Optional<Plan> plan(Assessment state, GatePreview gates, Plan otherwise) {
+        return state.cluster()
+                .localChange()
+                .map(change -> new UndoPlanner(state, gates, change))
+                .filter(UndoPlanner::couldBeCause)
+                .map(planner -> planner.undoOr(otherwise));
+    }
+
+    private boolean couldBeCause() {
+        boolean listed = state.membership() == Membership.LISTED || state.membership() == Membership.AMBIGUOUS;
+        if (!listed
+                || cluster.successor().isPresent()
+                || state.peerUrlChange().filter(PeerUrlChange::changesHost).isPresent()) {
+            return false;
+        }
+        if (state.needsNewData() || state.uniqueWrites().level() == Level.CERTAIN) {
+            return movesData();
+        }
+        boolean untried = state.failure()
+                .filter(id -> id == DiagnosisId.STOPPED || id == DiagnosisId.CHANGED_SINCE_EXIT)
+                .isPresent();
+        // After a move, the former directory has older data.
+        return !untried
+                && !movesData()
+                && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
+    }
+
+    /** A large database takes a while to load, as after every upgrade. */
+    private boolean mayBeStarting() {
+        return state.failure().isEmpty()
+                && cluster.findings().stream()
+                        .allMatch(
+                                finding -> finding.symptom() == Symptom.CHANGED || !finding.involves(change.member()));
+    }
+
+    private boolean movesData() {
+        return !Collections.disjoint(change.clues().items(), STORAGE);
+    }
+
+    private Plan undoOr(Plan otherwise) {
+        Optional<NextStep> apply = applyStep();
+        if (change.action() == RepairAction.START && apply.isPresent()) {
+            return Plan.of(
+                    RepairAction.FIX_MANUALLY,
+                    apply.get()
+                            .withPurpose("The change was undone, but etcd still runs with it. "
+                                    + apply.get().purpose()));
+        }
+        List<ConfigItem> items = change.clues().items();
+        Plan plan = Plan.of(
+                        RepairAction.FIX_MANUALLY,
+                        NextStep.manual("Undo that change"
+                                + (items.contains(ConfigItem.UNIT)
+                                        ? ", and run systemctl daemon-reload"
+                                        : apply.isEmpty() ? "; etcd needs no restart" : "")))
+                .or(apply.map(NextStep::optional).stream().toList());
+        if (movesData()) {
+            return plan.or(NextStep.manual("If the data was meant to move, move it there while etcd is stopped")
+                            .optional())
+                    .or(
+                            otherwise.action() == RepairAction.RECOVER
+                                    ? List.of(Steps.dryRun(Steps.RECOVER)
+                                            .withPurpose("To copy it from the other members instead")
+                                            .optional())
+                                    : List.of());
+        }
+        return plan.or(otherwise.steps().stream()
+                .limit(otherwise.action() == RepairAction.FIX_MANUALLY ? 1 : 0)
+                .filter(step -> !step.purpose().isEmpty())
+                .map(step -> step.withPurpose("If that does not help, or was intended, "
+                                + Character.toLowerCase(step.purpose().charAt(0))
+                                + step.purpose().substring(1))
+                        .optional())
+                .toList());
+    }
+
+    /** Returns the step with which etcd picks up the former settings, if it needs one. */
+    private Optional<NextStep> applyStep() {
+        ManualCommands commands = state.host().node().manualCommands();
+        if (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP) {
+            // Its own gates judge the start, once the change is undone.
+            return Optional.of(Steps.START.withPurpose("Then"));
+        }
+        if (change.clues().items().stream().allMatch(ConfigItem::isReloaded)) {
+            return Optional.empty();
+        }
+        if (gates.stop().isEmpty()) {
+            return Optional.of(new NextStep("Then", "etcd-agentctl restart"));
+        }
+        // Members with the same change would wait for each other's gates. That is a reason to do without them only if
+        // the change has provably broken this member, and the quorum is not known to depend on it.
+        boolean broken = state.process() != ProcessState.SERVING
+                || cluster.findings().stream()
+                        .anyMatch(finding -> finding.symptom().isOwnAddress() && !finding.isReported());
+        boolean needed = cluster.quorum() == Quorum.SERVING
+                && RemainingQuorum.of(cluster).without(change.member()).answer() == Answer.NO;
+        return Optional.of(
+                broken
+                                && !needed
+                                && state.disruption()
+                                        .filter(record -> !state.isOwn(record))
+                                        .isEmpty()
+                        ? new NextStep("Then, on one host at a time", commands.restart())
+                        : new NextStep(
+                                "Then, to see what still stands in the way of a restart", "etcd-agentctl gates"));
+    }
+}

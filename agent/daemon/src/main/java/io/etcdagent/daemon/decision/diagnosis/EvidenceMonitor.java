@@ -1,0 +1,183 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+import io.etcdagent.daemon.decision.nextstart.ChangeTracker;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Loop;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.systemd.Journalctl.Entry;
+import io.etcdagent.systemd.LineTail;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Adds the evidence that needs no catalog to a health check: what has changed on this host, and the warning that its etcd
+ * keeps repeating. Both are read on a thread of its own, because a disk may hang.
+ */
+public final class EvidenceMonitor implements AutoCloseable {
+
+    private static final Logger log = LoggerFactory.getLogger(EvidenceMonitor.class);
+
+    /** How long a health check waits for fresh evidence. It then goes on with the last. */
+    private static final Duration TIMEOUT = Duration.ofMillis(500);
+
+    /** Reading the journal starts a process, which would otherwise be much of an idle agent's cost. */
+    private static final Duration ROUTINE_INTERVAL = Duration.ofMinutes(3);
+
+    private static final Duration ATTENTIVE_INTERVAL = Duration.ofSeconds(15);
+    private static final Duration ON_DEMAND_INTERVAL = Duration.ofSeconds(5);
+
+    /** The period that the descriptions of the symptoms name. */
+    private static final Duration PERIOD = Duration.ofMinutes(1);
+
+    /** etcd's warnings within this time after a member has come or gone are about that. */
+    private static final Duration SETTLE_TIME = Duration.ofSeconds(3);
+
+    private record Check(ClusterView view, UnitState unit, boolean onDemand, Time.Signal done) {}
+
+    private final ChangeTracker changes;
+    private final EtcdUnit unit;
+    private final LocalIdentity identity;
+    private final Time time;
+    private final Loop loop;
+    private final AtomicReference<Optional<Check>> pending = new AtomicReference<>(Optional.empty());
+
+    private volatile Optional<Finding> change = Optional.empty();
+    private volatile Optional<Finding> warning = Optional.empty();
+
+    // Confined to the loop thread.
+    private List<Object> members = List.of();
+    private long membersNanos;
+    private long readNanos;
+
+    public EvidenceMonitor(ChangeTracker changes, EtcdUnit unit, LocalIdentity identity, Time time) {
+        this.changes = changes;
+        this.unit = unit;
+        this.identity = identity;
+        this.time = time;
+        this.loop = new Loop("evidence", this::poll, time);
+    }
+
+    public void start() {
+        loop.start();
+    }
+
+    /**
+     * Returns the view with the evidence.
+     *
+     * @param view with the findings of all agents
+     * @param onDemand whether a caller is waiting for this check
+     */
+    public ClusterView apply(ClusterView view, Optional<UnitState> state, Intent intent, boolean onDemand)
+            throws InterruptedException {
+        // An operation checks many times a second, and an operator who has stopped the member is still editing.
+        if (state.isEmpty() || intent == Intent.OPERATING || intent == Intent.KEEP_STOPPED) {
+            return view;
+        }
+        Check check = new Check(view, state.get(), onDemand, time.signal());
+        pending.set(Optional.of(check));
+        loop.wake();
+        boolean unwell = view.isLocalMemberUnwell();
+        if (onDemand || unwell) {
+            check.done().await(TIMEOUT);
+        }
+        return view.withFindings(Stream.concat(change.filter(finding -> unwell).stream(), warning.stream())
+                .toList());
+    }
+
+    private Duration poll() {
+        pending.getAndSet(Optional.empty()).ifPresent(check -> {
+            change = changes.check(check.view(), check.unit(), check.onDemand());
+            updateWarning(check);
+            check.done().raise();
+        });
+        return ROUTINE_INTERVAL;
+    }
+
+    private void updateWarning(Check check) {
+        ClusterView view = check.view();
+        long now = time.nanos();
+        List<Member> absent = view.observations().stream()
+                .map(MemberObservation::member)
+                .filter(member -> view.liveness(member) != Liveness.ALIVE)
+                .toList();
+        List<Object> current = List.of(check.unit().invocationId(), absent, view.servingVoters());
+        if (!current.equals(members)) {
+            members = current;
+            membersNanos = now;
+            readNanos = now;
+            warning = Optional.empty();
+        }
+        Duration interval = check.onDemand()
+                ? ON_DEMAND_INTERVAL
+                : warning.isPresent() || view.isLocalMemberUnwell() ? ATTENTIVE_INTERVAL : ROUTINE_INTERVAL;
+        boolean running = check.unit().mainPid() != 0 && !check.unit().isInRestartLoop();
+        // Whatever etcd says while it waits for absent members is no news.
+        boolean waiting = view.quorum() != Quorum.SERVING && !absent.isEmpty();
+        if (!running || waiting || view.localId().isEmpty() || now - readNanos < interval.toNanos()) {
+            return;
+        }
+        readNanos = now;
+        Duration period = Collections.min(
+                List.of(PERIOD, Duration.ofNanos(now - membersNanos).minus(SETTLE_TIME)));
+        List<String> absentPeers = absent.stream()
+                .flatMap(member -> Stream.concat(
+                        Stream.of(member.id().hex()), member.peerUrls().stream().map(URI::toString)))
+                .toList();
+        try {
+            warning = RepeatedWarning.find(
+                    readLog(check.unit(), period), absentPeers, view.localId().orElseThrow(), time.now());
+        } catch (UnitException | IOException e) {
+            log.debug("Cannot read etcd's log: {}", e.getMessage());
+            warning = Optional.empty();
+        }
+    }
+
+    private List<Entry> readLog(UnitState state, Duration period) throws UnitException, IOException {
+        Path file = identity.settings().flatMap(LocalMember::logFile).orElse(null);
+        if (file == null) {
+            return state.invocationId().isEmpty()
+                    ? List.of()
+                    : unit.recentLog(state.invocationId().get(), period, RepeatedWarning.MAX_ENTRIES);
+        }
+        Instant start = time.now().minus(period);
+        List<Entry> entries = new ArrayList<>();
+        if (Files.getLastModifiedTime(file).toInstant().isAfter(start)) {
+            for (String line : LineTail.readFile(file, RepeatedWarning.MAX_ENTRIES)) {
+                InvocationLog.parseTimestamp(new LogLine(line, "", false))
+                        .filter(start::isBefore)
+                        .ifPresent(logged -> entries.add(new Entry(logged, line)));
+            }
+        }
+        Collections.reverse(entries);
+        return entries;
+    }
+
+    @Override
+    public void close() {
+        loop.close();
+    }
+}

@@ -1,0 +1,214 @@
+package io.etcdagent.daemon.decision.nextstart;
+
+import io.etcdagent.daemon.decision.nextstart.MemberSetup.Change;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.StateFile;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.RepairAction;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps the last {@link MemberSetup} with which the local member worked, and tells what has changed since while the
+ * member is unwell. Not thread-safe, and blocks on files.
+ *
+ * <p>Only a change that came before the trouble is a suspect. A later one is an attempt to repair it.
+ */
+public final class ChangeTracker {
+
+    private static final Logger log = LoggerFactory.getLogger(ChangeTracker.class);
+
+    /** How long a new setup must work. By then, the other agents have connected to the member, and published a failure. */
+    static final Duration PROBATION = Duration.ofMinutes(1);
+
+    /** Only a renewed certificate or a changed owner can take effect without a new process. */
+    private static final Duration WELL_INTERVAL = Duration.ofMinutes(5);
+
+    private static final Duration UNWELL_INTERVAL = Duration.ofSeconds(20);
+
+    /** How long trouble must last before later changes count as repairs. A stop for an edit takes less. */
+    static final Duration ONSET = Duration.ofSeconds(10);
+
+    /** More would not fit on a screen. */
+    private static final int MAX_DETAILS = 4;
+
+    private final HostPreflight.NextStartReader reader;
+    private final PendingRestartCheck pendingRestart;
+    private final StateFile<MemberSetup> file;
+    private final Time time;
+
+    private Optional<MemberSetup> good;
+    private Optional<MemberSetup> candidate = Optional.empty();
+    private Optional<Finding> finding = Optional.empty();
+
+    /** Empty while the member is well or merely stopped. */
+    private Optional<Deadline> onset = Optional.empty();
+
+    /** The changes at the onset of the trouble; empty until then. */
+    private Optional<Set<ConfigItem>> suspects = Optional.empty();
+
+    /** What was last reported in the current trouble. */
+    private List<Change> reported = List.of();
+
+    private List<Object> circumstances = List.of();
+    private Deadline nextReading;
+
+    /** Loads the last good setup from the state directory. */
+    public ChangeTracker(
+            HostPreflight.NextStartReader reader, PendingRestartCheck pendingRestart, Path stateDirectory, Time time) {
+        this.reader = reader;
+        this.pendingRestart = pendingRestart;
+        this.file = new StateFile<>(stateDirectory.resolve("last-good.json"), MemberSetup.class);
+        this.time = time;
+        this.good = file.read(Function.identity());
+        this.nextReading = time.after(Duration.ZERO);
+    }
+
+    /**
+     * Returns a {@link Symptom#CHANGED} finding if the member is unwell and has a suspect change.
+     *
+     * @param view with the findings of all agents
+     * @param onDemand whether a caller is waiting, who may just have edited a file
+     */
+    public Optional<Finding> check(ClusterView view, UnitState unit, boolean onDemand) {
+        boolean unwell = view.isLocalMemberUnwell();
+        boolean stopped = unit.activeState() == ActiveState.INACTIVE || unit.activeState() == ActiveState.DEACTIVATING;
+        if (!unwell) {
+            onset = Optional.empty();
+            suspects = Optional.empty();
+            reported = List.of();
+        } else if (onset.isEmpty() || (stopped && suspects.isEmpty())) {
+            onset = stopped ? Optional.empty() : Optional.of(time.after(ONSET));
+        }
+        boolean lasting = onset.filter(Deadline::isExpired).isPresent();
+        List<Object> current = List.of(unwell, lasting, unit.isInRestartLoop() ? "" : unit.invocationId());
+        boolean moved = !current.equals(circumstances);
+        circumstances = current;
+        if (moved) {
+            candidate = Optional.empty();
+        }
+        if (moved || nextReading.isExpired() || (unwell && onDemand)) {
+            nextReading = time.after(unwell ? UNWELL_INTERVAL : WELL_INTERVAL);
+            finding = Optional.empty();
+            try {
+                read(view, unit, unwell, lasting);
+            } catch (UnitException e) {
+                log.debug("Cannot read what etcd runs with: {}", e.getMessage());
+            }
+        }
+        return finding;
+    }
+
+    private void read(ClusterView view, UnitState unit, boolean unwell, boolean lasting) throws UnitException {
+        if (unwell && (good.isEmpty() || view.localMember().isEmpty())) {
+            return;
+        }
+        NextStart nextStart = reader.read();
+        if (!nextStart.unreadableFiles().isEmpty()
+                && nextStart.runningSettings().isEmpty()) {
+            // What cannot be read would seem to have been removed.
+            return;
+        }
+        String salt =
+                good.map(MemberSetup::salt).orElseGet(() -> time.randomUuid().toString());
+        MemberSetup setup = MemberSetup.read(
+                nextStart,
+                nextStart
+                        .runningSettings()
+                        .filter(running -> nextStart.command().isEtcd())
+                        .orElse(nextStart.settings()),
+                view.localId().flatMap(view::status).map(MemberStatus::version).orElse(""),
+                salt);
+        if (!unwell) {
+            consider(setup, unit);
+            return;
+        }
+        List<Change> changes = new ArrayList<>(good.orElseThrow().findChanges(setup));
+        // The unit, the binary and the other variables are known only from their files, which a running etcd may
+        // predate.
+        boolean pending =
+                unit.mainPid() != 0 && pendingRestart.check(Optional.of(unit)).isPending();
+        changes.removeIf(change -> (pending && !change.item().isOfEtcd())
+                || (change.item().equals(ConfigItem.BINARY) && hasClusterMovedOn(view)));
+        if (lasting && suspects.isEmpty()) {
+            suspects = Optional.of(changes.stream().map(Change::item).collect(Collectors.toSet()));
+        }
+        suspects.ifPresent(items -> changes.removeIf(change -> !items.contains(change.item())));
+        if (!changes.isEmpty()) {
+            List<ConfigItem> remaining =
+                    good.orElseThrow().findChanges(MemberSetup.read(nextStart, nextStart.settings(), "", salt)).stream()
+                            .map(Change::item)
+                            .toList();
+            boolean reverted =
+                    !remaining.containsAll(changes.stream().map(Change::item).toList());
+            finding = Optional.of(toFinding(view.localId().orElseThrow(), changes, reverted));
+            reported = changes;
+        } else if (!reported.isEmpty()
+                && pending
+                && good.orElseThrow().findChanges(setup).isEmpty()) {
+            finding = Optional.of(toFinding(view.localId().orElseThrow(), reported, true));
+        }
+    }
+
+    /** Once all other members run another minor version, the former binary can no longer join. */
+    private boolean hasClusterMovedOn(ClusterView view) {
+        Optional<Integer> former =
+                EtcdVersion.parse(good.orElseThrow().etcdVersion()).map(EtcdVersion::minor);
+        return view.statuses().findAny().isPresent()
+                && view.statuses()
+                        .noneMatch(status -> EtcdVersion.parse(status.version())
+                                .map(EtcdVersion::minor)
+                                .equals(former));
+    }
+
+    /** The first setup needs no probation, because it replaces nothing. */
+    private void consider(MemberSetup current, UnitState unit) {
+        MemberSetup saved = good.orElse(null);
+        // A change that awaits a restart has not been tried.
+        MemberSetup tried = saved != null
+                        && !saved.equals(current)
+                        && pendingRestart.check(Optional.of(unit)).isPending()
+                ? saved.withReloadedFilesOf(current)
+                : current;
+        if (tried.equals(saved)) {
+            candidate = Optional.empty();
+        } else if (saved == null || candidate.equals(Optional.of(tried))) {
+            good = Optional.of(tried);
+            file.write(tried, "After a restart, the agent may not know what has changed.");
+        } else {
+            candidate = Optional.of(tried);
+            nextReading = time.after(PROBATION);
+        }
+    }
+
+    private static Finding toFinding(MemberId member, List<Change> changes, boolean reverted) {
+        List<String> all = changes.stream().map(Change::description).distinct().toList();
+        List<String> details = new ArrayList<>(all.subList(0, Math.min(all.size(), MAX_DETAILS)));
+        if (all.size() > MAX_DETAILS) {
+            details.add("There are " + (all.size() - MAX_DETAILS) + " more changes.");
+        }
+        return Finding.of(Symptom.CHANGED, member, 0)
+                .withDetail("", reverted ? RepairAction.START : RepairAction.NONE)
+                .withClues(new Finding.Clues(
+                        changes.stream().map(Change::item).distinct().toList(), details, Optional.empty()));
+    }
+}

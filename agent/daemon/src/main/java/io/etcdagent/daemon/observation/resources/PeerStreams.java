@@ -1,0 +1,56 @@
+package io.etcdagent.daemon.observation.resources;
+
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.TcpStatistics;
+import io.etcdagent.daemon.host.time.Poller;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * Tells whether an etcd that has just started has reached its peers by itself. That it serves does not show this: the
+ * peers' connections are enough until one of them has the same problem, such as a proxy in its environment.
+ */
+public interface PeerStreams {
+
+    /** Returns the serving voters that etcd cannot connect to. Blocks for some seconds, unless it has reached all. */
+    List<MemberId> findUnreached(ClusterView view) throws InterruptedException;
+
+    /**
+     * etcd's sockets show a success at once. They are not visible in a container's network or behind a proxy that
+     * works, so only etcd's own metrics can show a failure.
+     */
+    record Measured(TcpStatistics tcp, NodeMonitor node, Time time) implements PeerStreams {
+
+        /** etcd first reports on its probes after five seconds (probing_status.go). */
+        private static final Duration TIMEOUT = Duration.ofSeconds(7);
+
+        private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
+
+        /** etcd opens two streams to each peer. A single connection could be a probe of this agent. */
+        private static final int STREAMS = 2;
+
+        @Override
+        public List<MemberId> findUnreached(ClusterView view) throws InterruptedException {
+            List<MemberId> unseen = Poller.of(time, POLL_INTERVAL)
+                    .poll(time.after(TIMEOUT), () -> findWithoutStreams(view), List::isEmpty);
+            return unseen.isEmpty()
+                    ? unseen
+                    : node.readInactivePeers().stream().filter(unseen::contains).toList();
+        }
+
+        private List<MemberId> findWithoutStreams(ClusterView view) {
+            return view.servingVoters().stream()
+                    .filter(peer -> !view.localId().equals(Optional.of(peer.id())))
+                    .filter(peer -> peer.peerUrls().stream()
+                                    .mapToLong(tcp::countEstablished)
+                                    .sum()
+                            < STREAMS)
+                    .map(Member::id)
+                    .toList();
+        }
+    }
+}

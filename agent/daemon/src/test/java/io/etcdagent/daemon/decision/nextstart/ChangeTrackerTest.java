@@ -1,0 +1,160 @@
+package io.etcdagent.daemon.decision.nextstart;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+
+import io.etcdagent.daemon.etcd.settings.EtcdCommand;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.FakeUnit;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+final class ChangeTrackerTest {
+
+    private static final String SECRET = "made-up-secret";
+    private static final ClusterView WELL = ClusterFixture.of(3).cluster();
+    private static final ClusterView DOWN =
+            ClusterFixture.withLeader(3, 2).unreachable(1).cluster();
+
+    private final AtomicLong nanos = new AtomicLong();
+    private final Time time = new FakeTime(nanos::get);
+    private final Map<String, String> variables = new TreeMap<>();
+
+    @TempDir
+    private Path directory;
+
+    private Path certificate;
+    private ChangeTracker tracker;
+    private int starts;
+
+    @BeforeEach
+    void seeMemberWork() throws IOException {
+        certificate = Files.writeString(directory.resolve("member.pem"), "old");
+        variables.putAll(Map.of(
+                "ETCD_CERT_FILE",
+                certificate.toString(),
+                "ETCD_NAME",
+                "m1",
+                "ETCD_ROOT_PASSWORD",
+                SECRET,
+                "TOKEN",
+                SECRET));
+        restartAgent();
+        assertEquals(List.of(), check(WELL, ActiveState.ACTIVE));
+    }
+
+    private void restartAgent() {
+        // Without a process, nothing counts as pending.
+        PendingRestartCheck pending = new PendingRestartCheck(
+                new FakeUnit(),
+                this::nextStart,
+                pid -> {
+                    throw new IOException("no process");
+                },
+                directory,
+                time);
+        tracker = new ChangeTracker(this::nextStart, pending, directory, time);
+    }
+
+    private NextStart nextStart() {
+        Map<String, SourcedValue<String>> environment = new TreeMap<>();
+        variables.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in etcd.env")));
+        EtcdCommand command =
+                new EtcdCommand(List.of(directory.resolve("etcd").toString()), "in the test", environment, false);
+        return new NextStart(
+                "etcd.service",
+                command,
+                EtcdSettings.of(command, directory),
+                Optional.empty(),
+                Optional.empty(),
+                new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty()),
+                Optional.empty(),
+                false,
+                List.of(),
+                List.of());
+    }
+
+    private List<String> check(ClusterView view, ActiveState state) {
+        return tracker.check(view, ClusterFixture.unit(state, Optional.of("run" + starts)), true)
+                .map(finding -> finding.clues().details())
+                .orElse(List.of());
+    }
+
+    private void restartWith(String name, String value) {
+        variables.put(name, value);
+        starts++;
+    }
+
+    @Test
+    void check_changedSetting_isShownAfterRestartOfAgent() {
+        restartWith("ETCD_NAME", "m9");
+        restartAgent();
+
+        assertEquals(List.of("ETCD_NAME in etcd.env is \"m9\", and was \"m1\"."), check(DOWN, ActiveState.FAILED));
+    }
+
+    @Test
+    void check_secrets_areNeitherShownNorStored() throws IOException {
+        restartWith("ETCD_ROOT_PASSWORD", "other-" + SECRET);
+        restartWith("HTTPS_PROXY", "http://user:" + SECRET + "@proxy");
+        restartWith("ETCD_LISTEN_PEER_URLS", "http://user:" + SECRET + "@host:1");
+
+        restartWith("ETCD_NAME", "m1\nETCD_OTHER=" + SECRET);
+
+        List<String> details = check(DOWN, ActiveState.FAILED);
+
+        assertEquals(4, details.size());
+        assertFalse((details + Files.readString(directory.resolve("last-good.json"))).contains(SECRET));
+    }
+
+    @Test
+    void check_emptiedFile_isShownOnlyWhileUnwell() throws IOException {
+        Files.writeString(certificate, "");
+        starts++;
+
+        assertEquals(List.of(), check(WELL, ActiveState.ACTIVE));
+        assertEquals(List.of(certificate + " is empty, and was intact."), check(DOWN, ActiveState.FAILED));
+    }
+
+    /** The member serves at first, and the other agents need a moment to find that they cannot connect. */
+    @ParameterizedTest
+    @CsvSource({"59, 1", "61, 0"})
+    void check_newSetup_isGoodOnlyAfterProbation(int seconds, int expectedChanges) {
+        restartWith("ETCD_NAME", "m9");
+        check(WELL, ActiveState.ACTIVE);
+        nanos.addAndGet(Duration.ofSeconds(seconds).toNanos());
+        check(WELL, ActiveState.ACTIVE);
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"FAILED, 0", "INACTIVE, 1"})
+    void check_changeWhileDown_isRepairUnlessMemberWasStopped(ActiveState state, int expectedChanges) {
+        check(DOWN, state);
+        nanos.addAndGet(ChangeTracker.ONSET.multipliedBy(2).toNanos());
+        check(DOWN, state);
+        restartWith("ETCD_NAME", "m9");
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+}

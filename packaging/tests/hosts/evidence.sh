@@ -1,0 +1,191 @@
+# shellcheck shell=bash
+# Host scenarios for failures that no catalog entry describes: health must say what has changed, what differs, or what
+# etcd says. Sourced after incidents.sh. Needs three hosts. The comments name public reports of each incident.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+scenario_evidence_changed_settings() {
+    local ssl=/etc/ssl/etcd/ssl setting
+    other_ca && assert install -m 0644 "$ca_directory/other/ca.pem" "$(host_root host3)$ssl/other-ca.pem" && assert make_leader host1 || return 1
+    for setting in "ETCD_TRUSTED_CA_FILE=$ssl/other-ca.pem" ETCD_DATA_DIR=/var/lib/etcd/new ETCD_PEER_CERT_ALLOWED_CN=nobody; do
+        restart_with host3 "$setting" && mentions host1 "host3.*${setting%%=*}" &&
+            assert output_contains 'run on host3: etcd-agentctl health' &&
+            mentions host3 "${setting%%=*} in .* is \"${setting#*=}\".*Next: Undo that change" || return 1
+        [[ $setting != *ALLOWED_CN* ]] || mentions host3 'client certificate authentication failed' || return 1
+        undo_setting host3 && ends_incident || return 1
+    done
+}
+
+# A renewal is no news, and does not become a suspect in a later incident.
+scenario_evidence_changed_files() {
+    local ssl=/etc/ssl/etcd/ssl saved
+    saved=$(on_host host3 cat /var/lib/etcd-agent/last-good.json)
+    assert reissue_certificate host3 30 && assert exits_with 0 ctl host3 restart --settle 0 && assert exits_with 0 ctl host3 health &&
+        assert output_lacks Changed && assert await 120 last_good_differs host3 "$saved" || return 1
+    assert on_host host3 sh -c "chmod 0 $ssl/ca.pem; systemctl restart --no-block etcd" &&
+        mentions host1 'Changed on host3 since it last worked: the file in ETCD_PEER_TRUSTED_CA_FILE, the file in ETCD_TRUSTED_CA_FILE [(]' &&
+        mentions host3 "$ssl/ca.pem is unreadable" && assert on_host host3 chmod 0600 "$ssl/ca.pem" &&
+        assert on_host host3 systemctl restart etcd && ends_incident
+}
+
+scenario_evidence_has_no_secrets() {
+    local name
+    for name in ETCD_ROOT_PASSWORD ETCD_AUTH_TOKEN_SECRET VAULT_TOKEN; do append_setting "$name=made-up-secret" host3; done
+    restart_with host3 DAEMON_ARGS=--auth-token=jwt,priv-key=made-up-secret && mentions host1 'Changed on host3' &&
+        mentions host3 'ETCD_ROOT_PASSWORD in .* was added' && assert output_lacks made-up-secret || return 1
+    undo_setting host3 && assert await_idle_cluster && assert await 120 on_host_quietly host3 grep -q VAULT_TOKEN /var/lib/etcd-agent/last-good.json || return 1
+    output=$(etcdctl_with_long_timeout host1 get --prefix /etcd-agent/
+        for name in host1 host3; do on_host "$name" sh -c 'grep -r "" /var/lib/etcd-agent; journalctl -u etcd-agent; etcd-agentctl diagnose -o json'; done)
+    assert output_lacks made-up-secret && sed -i /made-up-secret/d "$(host_root host3)$(settings_file)" &&
+        assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
+}
+
+# etcd-io/etcd#13766, #13503. The observer's writes go on, and the member leads when it is found.
+scenario_evidence_silent_divergence() {
+    local number
+    assert make_leader host1 && assert for_each_host stop_agent && assert on_host host3 systemctl stop etcd || return 1
+    for number in $(seq 40); do etcdctl_with_long_timeout host1 put "/skipped/$number" v >/dev/null || return 1; done
+    skip_entries host3 20 && assert on_host host3 systemctl start etcd &&
+        assert await 30 etcdctl_on host1 move-leader "$(member_id host3)" && assert for_each_host start_agent &&
+        names_cause host2 'The data of host3 differs from that of host1, host2' && alerts_fire EtcdMemberDiverged &&
+        assert exits_with 3 ctl host2 restart --dry-run && names_cause host3 'The data of host3 differs' &&
+        assert exits_with 1 ctl host3 backup now && assert output_contains differs || return 1
+    consent=host3 follow_advice host2 health && assert await_idle_cluster && assert hashes_are_equal &&
+        assert [ "$(etcdctl_with_long_timeout host3 get --prefix --keys-only /skipped/ | grep -c skipped)" = 40 ] && collect_report
+}
+
+# etcd-io/etcd#12146, patroni/patroni#1582
+scenario_evidence_listens_on_loopback() {
+    assert make_leader host1 && restart_with host3 ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379 &&
+        names_cause host1 'host3 does not serve its client URL.*ETCD_LISTEN_CLIENT_URLS' && assert output_lacks recover &&
+        names_cause host3 ETCD_LISTEN_CLIENT_URLS && assert exits_with 1 ctl host3 diagnose || return 1
+    sed -i '$d' "$(host_root host3)$(settings_file)" && mentions host3 'The change was undone' && run_printed_step host3 && ends_incident
+}
+
+# etcd-io/etcd#11786, #9917, in the other direction: the member list has https.
+scenario_evidence_switch_of_scheme() {
+    local name
+    for name in "${cluster_hosts[@]}"; do
+        on_host "$name" sh -c "cp $(settings_file) /root/settings; sed -i -E '/PEER_URLS|INITIAL_CLUSTER=/s/https:/http:/g; /PEER_.*(FILE|AUTH)=/d' $(settings_file)"
+    done
+    assert for_each_host restart_etcd_at_once && mentions host1 'peer URL https://.* for host1, which ETCD_LISTEN_PEER_URLS does not cover' &&
+        assert output_lacks firewall && assert output_lacks rebuild && assert grep -q -i 'undo that change' <<<"$(printed_steps | head -n 1)" || return 1
+    for name in "${cluster_hosts[@]}"; do on_host "$name" cp /root/settings "$(settings_file)"; done
+    assert for_each_host restart_etcd_at_once && ends_incident
+}
+
+# etcd-io/etcd#3333, #14071
+scenario_evidence_packet_loss() {
+    assert make_leader host3 && lose_packets host3 'numgen random mod 100 < 15' && mentions host2 'The network loses packets between .*host3' || return 1
+    for _ in 1 2 3 4 5 6; do
+        assert exits_with 5 ctl host2 health && assert output_contains 'loses packets' && assert output_lacks firewall || return 1
+        output=$(ctl host3 health)
+        assert output_lacks rebuild && sleep 3 || return 1
+    done
+    assert flush_firewall host3 && ends_incident
+}
+
+scenario_evidence_large_packets_lost() {
+    assert make_leader host1 && lose_packets host3 'tcp dport 2380 meta length > 1400' && mentions host1 'Only large packets .* port 2380' &&
+        assert flush_firewall host3 && ends_incident
+}
+
+# Only the other hosts can see this.
+scenario_evidence_client_port_blocked() {
+    assert make_leader host1 && lose_packets host3 "ip daddr $(host_address host3) tcp dport 2379" && mentions host3 'to port 2379 of host3' &&
+        assert flush_firewall host3 && ends_incident
+}
+
+# k3s-io/k3s#2388, etcd-io/etcd#9763
+scenario_evidence_rollout_with_proxy() {
+    local first
+    assert make_leader host1 && first=$(first_follower) && assert for_each_host append_setting HTTPS_PROXY=http://10.77.0.1:3128 &&
+        assert exits_with 1 ctl host1 rolling-restart -y --settle 0 && assert output_contains "etcd on $first cannot connect" &&
+        mentions host1 "Changed on $first since it last worked: HTTPS_PROXY" && mentions "$first" proxyconnect || return 1
+    assert for_each_host remove_setting HTTPS_PROXY && { ctl host1 rollout abort >/dev/null 2>&1 || true; } &&
+        assert exits_with 0 ctl "$first" restart --settle 0 && ends_incident
+}
+
+# etcd-io/etcd#15740, kubernetes/kubernetes#106407
+scenario_evidence_client_certificate_expired() {
+    assert sign_certificate application DNS:application 0 && start_fault repeat_request run_on_bridge "$client_etcdctl" --command-timeout 1s \
+        --endpoints "https://$(host_address host3):2379" --cacert "$ca_directory/ca.pem" --cert "$ca_directory/application.pem" \
+        --key "$ca_directory/application-key.pem" put /app v
+    mentions host3 'has rejected .* connections .* has expired .*10\.77\.0\.1:' && mentions host1 'etcd on host3 has rejected .* has expired' &&
+        assert exits_with 0 ctl host3 restart --dry-run && stop_fault && assert await 60 has_no_warning host3 && ends_incident
+}
+
+# etcd-io/etcd#7923, #10705
+scenario_evidence_request_too_large() {
+    start_fault repeat_request put_large_value host3
+    mentions host1 'etcd on host3 refuses .* Put requests .* too large for max-request-bytes' && stop_fault &&
+        assert await 90 has_no_warning host1 && ends_incident
+}
+
+scenario_evidence_hosts_differ() {
+    append_setting ETCD_ELECTION_TIMEOUT=5000 host3 && assert exits_with 0 ctl host3 restart --settle 0 &&
+        assert on_host host2 systemctl enable -q --now etcd-agent-guard && mentions host1 'election-timeout differs: 1000 on host1, host2; 5000 on host3' &&
+        mentions host1 'The guard differs: off on host1, host3; on on host2' && assert exits_with 0 ctl host1 members &&
+        assert grep -qE '^host2 +on ' <<<"$output" || return 1
+    assert on_host host2 systemctl disable -q --now etcd-agent-guard && remove_setting ETCD_ELECTION_TIMEOUT host3 &&
+        assert exits_with 0 ctl host3 restart --settle 0 && assert await 60 has_no_warning host1 && ends_incident
+}
+
+# --- Checks ----------------------------------------------------------------------------------------
+
+# mentions HOST PATTERN: like names_cause, but anywhere on the screen.
+mentions() {
+    local start=$SECONDS
+    await 75 screen_matches "$@" || fail "health on $1 does not say '$2': $output" || return 1
+    log "$1# etcd-agentctl health (after $((SECONDS - start)) s)"$'\n'"$output"
+}
+
+screen_matches() {
+    output=$(ctl "$1" health 2>&1)
+    tr -s '\n ' ' ' <<<"$output" | grep -iE -- "$2" >/dev/null || { sleep 1; return 1; }
+}
+
+has_no_warning() { ! screen_matches "$1" 'Warning(:| [(]differences)'; }
+
+last_good_differs() { [ "$(on_host "$1" cat /var/lib/etcd-agent/last-good.json)" != "$2" ] || { sleep 1; return 1; }; }
+
+# --- Faults ----------------------------------------------------------------------------------------
+
+restart_etcd_at_once() { on_host "$1" sh -c 'systemctl reset-failed; systemctl restart --no-block etcd'; }
+
+# restart_with HOST SETTING
+restart_with() { append_setting "$2" "$1" && assert restart_etcd_at_once "$1"; }
+
+# Removes the last line of the settings.
+undo_setting() { sed -i '$d' "$(host_root "$1")$(settings_file)" && assert restart_etcd_at_once "$1"; }
+
+stop_agent() { on_host "$1" systemctl stop etcd-agent; }
+
+start_agent() { on_host "$1" systemctl start etcd-agent; }
+
+other_ca() {
+    mkdir -p "$ca_directory/other" && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=other \
+        -keyout "$ca_directory/other/ca-key.pem" -out "$ca_directory/other/ca.pem" 2>/dev/null
+}
+
+# lose_packets HOST MATCH: in both directions.
+lose_packets() {
+    assert in_network_of "$1" nft "add table inet test
+        add chain inet test in { type filter hook input priority 0; }; add rule inet test in iifname eth0 $2 drop
+        add chain inet test out { type filter hook output priority 0; }; add rule inet test out oifname eth0 $2 drop"
+}
+
+# skip_entries HOST COUNT: raises the index up to which the stopped member believes that it has applied its log.
+skip_entries() {
+    python3 - "$(host_root "$1")$(data_directory)/member/snap/db" "$2" <<'END_OF_SCRIPT'
+import sys
+with open(sys.argv[1], "r+b") as database:
+    parts = database.read().split(b"consistent_index")
+    raised = [(int.from_bytes(part[:8], "big") + int(sys.argv[2])).to_bytes(8, "big") + part[8:] for part in parts[1:]]
+    database.seek(0)
+    database.write(b"consistent_index".join(parts[:1] + raised))
+END_OF_SCRIPT
+}
+
+repeat_request() { while :; do "$@"; sleep 1; done; }
+
+put_large_value() { head -c 1700000 /dev/zero | tr '\0' x | etcdctl_on "$1" put /app; }
