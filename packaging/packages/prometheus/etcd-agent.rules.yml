@@ -74,12 +74,21 @@ groups:
           command: "on its node: etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#recover-a-member-after-a-disk-snapshot-restore"
 
+      - alert: EtcdMemberDiverged
+        expr: max by (member, member_id) (etcd_agent_member_finding{finding="diverged"}) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The data of etcd member {{ $labels.member }} ({{ $labels.member_id }}) differs from that of the others"
+          description: "Clients get different answers, depending on the member that they ask. The alert fires until the member is replaced."
+          command: "on its node: etcd-agentctl health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#a-members-data-differs"
+
       - alert: EtcdMemberUnhealthy
         expr: >-
           min by (member, member_id)
           (etcd_agent_member_verdict{verdict="healthy"} unless on (job, instance) etcd_agent:node_in_outage) == 0
           unless on (member_id) etcd_agent_disruption
-          unless on (member_id) ALERTS{alertstate="firing",alertname="EtcdMemberRolledBack"}
+          unless on (member_id) ALERTS{alertstate="firing",alertname=~"EtcdMemberRolledBack|EtcdMemberDiverged"}
         for: 3m
         labels: { severity: warning }
         annotations:
@@ -94,7 +103,7 @@ groups:
           unless on (job, instance) etcd_agent_pending_work{state="maintenance"} == 1
           unless on (job, instance) etcd_agent:node_in_outage
           unless on (job, instance) (etcd_agent:node_info
-          and on (member_id) ALERTS{alertstate="firing",alertname=~"EtcdMemberRolledBack|EtcdMemberUnhealthy"})
+          and on (member_id) ALERTS{alertstate="firing",alertname=~"EtcdMemberRolledBack|EtcdMemberDiverged|EtcdMemberUnhealthy"})
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -108,7 +117,7 @@ groups:
         expr: >-
           etcd_agent:node_in_outage
           or (etcd_agent:node_info
-          and on (member_id) ALERTS{alertstate="firing",alertname=~"EtcdMemberRolledBack|EtcdMemberUnhealthy"})
+          and on (member_id) ALERTS{alertstate="firing",alertname=~"EtcdMemberRolledBack|EtcdMemberDiverged|EtcdMemberUnhealthy"})
           or (etcd_agent:node_info and on (job, instance) ALERTS{alertstate="firing",alertname="EtcdNodeUnavailable"})
 
       - alert: EtcdAlarm
@@ -179,7 +188,7 @@ groups:
       - alert: EtcdCheckWarning
         expr: >-
           sum without (state)
-          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|fsync-latency|commit-latency|compaction|open-files|preflight|restart-pending|leader-changes"})
+          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|fsync-latency|commit-latency|compaction|open-files|preflight|restart-pending|leader-changes|differences"})
           == 1
           unless on (job, instance, check) (etcd_agent_check_state{check=~"preflight|restart-pending|leader-changes"}
           and on (job, instance) etcd_agent:node_broken)
