@@ -36,7 +36,8 @@ scenario_evidence_has_no_secrets() {
     output=$(etcdctl_with_long_timeout host1 get --prefix /etcd-agent/
         for name in host1 host3; do on_host "$name" sh -c 'grep -r "" /var/lib/etcd-agent; journalctl -u etcd-agent; etcd-agentctl diagnose -o json'; done)
     assert output_lacks made-up-secret && sed -i /made-up-secret/d "$(host_root host3)$(settings_file)" &&
-        assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
+        assert exits_with 0 ctl host3 restart --settle 0 && ends_incident &&
+        assert await 120 on_host_quietly host3 sh -c '! grep -q VAULT_TOKEN /var/lib/etcd-agent/last-good.json'
 }
 
 # etcd-io/etcd#13766, #13503. The observer's writes go on, and the member leads when it is found.

@@ -88,7 +88,8 @@ class FirstScreenSimulationTest {
 
             HealthReport early = cluster.health(cluster.host1);
             assertEquals(
-                    List.of("This host reaches no quorum, because host2 and host3 do not respond."),
+                    List.of(
+                            "This host reaches no quorum, because host2 and host3 do not respond. Their hosts are down or cut off from this one."),
                     messages(early, Impact.PROBLEM));
             assertTrue(early.next().get(0).text().startsWith("Bring back host2 or host3"), early::toString);
             assertEquals(List.of("etcd-agentctl health"), commands(early));
@@ -136,7 +137,8 @@ class FirstScreenSimulationTest {
             assertEquals(Verdict.UNAVAILABLE, report.cluster().verdict(), report::toString);
             assertEquals(3, report.members().size());
             assertEquals(
-                    List.of("This host reaches no quorum, because host2 and host3 do not respond."),
+                    List.of(
+                            "This host reaches no quorum, because host2 and host3 do not respond. Their hosts are down or cut off from this one."),
                     messages(report, Impact.PROBLEM));
             assertTrue(commands(report).contains("etcd-agentctl rebuild --dry-run"), report::toString);
         });

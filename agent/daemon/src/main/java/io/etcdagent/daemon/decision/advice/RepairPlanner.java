@@ -20,6 +20,7 @@ import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
@@ -148,7 +149,7 @@ public final class RepairPlanner {
             }
         }
         return state.examined() && planner.hasRemedy(Urgency.BEFORE_RETRY) && selection.row() != Row.AGENT_REJECTED
-                ? planner.fixHost().or(plan.steps())
+                ? planner.fixHostOr(plan)
                 : plan;
     }
 
@@ -229,6 +230,19 @@ public final class RepairPlanner {
 
     private Plan fixHost() {
         return Plan.of(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());
+    }
+
+    /** Where etcd cannot create its data directory, the setting or a mount is more likely at fault than the data. */
+    private Plan fixHostOr(Plan next) {
+        boolean mayBeElsewhere = next.action() == RepairAction.RECOVER
+                && state.data() == Data.ABSENT
+                && state.settingsInError().contains(ConfigItem.setting("data-dir"));
+        return mayBeElsewhere
+                ? fixHost()
+                        .or(Steps.RECOVER
+                                .withPurpose("Only if its data is lost, replace the member")
+                                .optional())
+                : fixHost().or(next.steps());
     }
 
     /** A new member would have the same host and the same network. A start, however, does no harm. */
@@ -377,19 +391,8 @@ public final class RepairPlanner {
             // No host could join this member at its listed address.
             return peerUrlPlan.orElseThrow();
         }
-        // The old cluster still lists the hosts that have moved to a rebuilt one.
-        List<String> otherHosts = target.otherClusters().stream()
-                .flatMap(other -> Stream.concat(
-                        target.observations().stream()
-                                .filter(known -> known.endpoint().equals(Optional.of(other.endpoint())))
-                                .map(MemberObservation::member),
-                        other.members().members().stream()
-                                .filter(member -> member.clientUrls().contains(other.endpoint())))
-                        .findFirst()
-                        .stream())
-                .map(Member::hostName)
+        List<String> otherHosts = hostsOf(target.otherClusters().stream()).stream()
                 .filter(host -> !hosts(serving).contains(host))
-                .distinct()
                 .toList();
         List<NextStep> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
@@ -409,13 +412,38 @@ public final class RepairPlanner {
             }
             NextStep keep = Steps.join(other.endpoint())
                     .withPurpose("To keep " + other.describe() + (steps.isEmpty() ? "" : " instead"));
-            steps.add(serving.isEmpty() ? keep : keep.on(hosts(serving)));
+            List<String> joining = serving.isEmpty() ? findRivalsIfLocal(other) : hosts(serving);
+            steps.add(joining.isEmpty() ? keep : keep.on(joining));
         }
         steps.replaceAll(step -> step.onlyIf(Condition.LOSS_ACCEPTED));
         return Plan.of(RepairAction.CHOOSE_CLUSTER, steps)
                 .or(NextStep.manual(
                                 "If the clusters are unrelated, correct ETCD_INITIAL_CLUSTER and restart etcd-agent")
                         .optional());
+    }
+
+    /** The old cluster still lists the hosts that have moved to a rebuilt one. */
+    private List<String> hostsOf(Stream<OtherCluster> clusters) {
+        return clusters.flatMap(other -> Stream.concat(
+                        target.observations().stream()
+                                .filter(known -> known.endpoint().equals(Optional.of(other.endpoint())))
+                                .map(MemberObservation::member),
+                        other.members().members().stream()
+                                .filter(member -> member.clientUrls().contains(other.endpoint())))
+                        .findFirst()
+                        .stream())
+                .map(Member::hostName)
+                .distinct()
+                .toList();
+    }
+
+    /** If this host's etcd already serves in the cluster to keep, it is the hosts of the others that have to join. */
+    private List<String> findRivalsIfLocal(OtherCluster kept) {
+        boolean local = target.clusterMismatch()
+                .filter(mismatch -> kept.members().find(mismatch.member()).isPresent())
+                .isPresent();
+        return hostsOf(target.otherClusters().stream()
+                .filter(other -> local && !other.members().equals(kept.members())));
     }
 
     private boolean hasPeersThatRefuseJoin() {

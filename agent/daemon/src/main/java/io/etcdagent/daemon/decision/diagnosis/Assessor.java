@@ -24,6 +24,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import java.util.Comparator;
 import java.util.List;
@@ -85,11 +86,19 @@ final class Assessor {
                         .filter(failure -> failure.kind() != Failure.Kind.FINDING)
                         .map(Failure::id),
                 matches.stream().findFirst().flatMap(Match::line),
-                data == Data.USABLE || data == Data.UNKNOWN ? assessor.settingsInError() : List.of());
+                assessor.settingsInError(data));
     }
 
-    /** These are only shown. The preflight says which file it is where etcd does not. */
-    private List<ConfigItem> settingsInError() {
+    /** The preflight says which file it is where etcd does not. */
+    private List<ConfigItem> settingsInError(Data data) {
+        if (matches.stream()
+                .map(match -> match.failure().id())
+                .anyMatch(id -> id == DiagnosisId.DATA_DIR_MISSING || id == DiagnosisId.DATA_DIR_NOT_SET)) {
+            return List.of(ConfigItem.setting("data-dir"));
+        }
+        if (data != Data.USABLE && data != Data.UNKNOWN) {
+            return List.of();
+        }
         Stream<String> errors = Stream.concat(
                 matches.stream().filter(Match::canExplainExit).flatMap(match -> match.line().stream()),
                 context.preflight().restartBlockers().stream().map(PreflightFinding::message));

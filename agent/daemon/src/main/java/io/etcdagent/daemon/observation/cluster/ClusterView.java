@@ -744,7 +744,12 @@ public record ClusterView(
 
     Optional<String> unavailableReason(Member member, String label) {
         if (!member.isStarted()) {
-            return Optional.of(label + " was added but has not joined yet");
+            return Optional.of(label + " was added"
+                    + member.peerUrls().stream()
+                            .findFirst()
+                            .map(url -> " with the peer URL " + url)
+                            .orElse("")
+                    + " but has not joined yet");
         }
         MemberObservation observation = observation(member.id()).orElse(null);
         if (observation == null) {

@@ -231,13 +231,18 @@ public final class HealthReporter {
         if (view.isMajorityFailingTls()) {
             return Optional.empty();
         }
-        List<String> missing = view.members().get().voters().stream()
+        List<Member> missing = view.members().get().voters().stream()
                 .filter(voter -> isMissing(voter, view))
-                .map(Member::hostName)
-                .sorted()
                 .toList();
+        if (missing.isEmpty()) {
+            return Optional.of(view.quorum().describe());
+        }
+        // A host on which only etcd is down would refuse the connections.
+        boolean silent =
+                missing.size() > 1 && missing.stream().allMatch(voter -> view.liveness(voter) == Liveness.UNKNOWN);
         return Optional.of(
-                missing.isEmpty() ? view.quorum().describe() : describeMissing(missing, view.quorum() == Quorum.LOST));
+                describeMissing(missing.stream().map(Member::hostName).sorted().toList(), view.quorum() == Quorum.LOST)
+                        + (silent ? " Their hosts are down or cut off from this one." : ""));
     }
 
     private static String describeMissing(List<String> names, boolean proven) {

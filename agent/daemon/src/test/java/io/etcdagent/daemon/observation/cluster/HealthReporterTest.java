@@ -103,7 +103,7 @@ class HealthReporterTest {
                         M2 + " reports errors: alarm:NOSPACE"),
                 degraded(
                         ClusterFixture.of(2).unstarted(3, false),
-                        "(unstarted) (8000000000000003) was added but has not joined yet."),
+                        "(unstarted) (8000000000000003) was added with the peer URL http://127.0.0.3:2380 but has not joined yet."),
                 degraded(ClusterFixture.of(2).learner(3).applied(3, 1), M3 + " is a learner that has not caught up."),
                 degraded(
                         threeMembers().version(3, "3.5.9"),
