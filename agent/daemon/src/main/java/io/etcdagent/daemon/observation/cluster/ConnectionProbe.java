@@ -186,7 +186,7 @@ public final class ConnectionProbe {
                 .build()
                 .withFindings(Finding.merge(targets.stream()
                         .filter(target -> target.peerPort() || !cluster.isLocal(target.member()))
-                        .flatMap(target -> lastingFinding(target, now).stream())));
+                        .flatMap(target -> lastingFinding(target, now, cluster).stream())));
     }
 
     private void watchRetransmissions() {
@@ -198,9 +198,11 @@ public final class ConnectionProbe {
         }
     }
 
-    private Optional<Finding> lastingFinding(Target target, long now) {
+    /** A member that does not respond may just be stopping, and close its peer port in the middle of a check. */
+    private Optional<Finding> lastingFinding(Target target, long now, ClusterView cluster) {
         return Optional.ofNullable(results.get(target))
-                .filter(result -> target.peerPort()
+                .filter(result -> (target.peerPort()
+                                && cluster.status(target.member().id()).isPresent())
                         || !result.has(Symptom.REFUSED)
                         || now - result.sinceNanos() >= MIN_CLOSED.toNanos())
                 .flatMap(Result::finding);
