@@ -13,18 +13,24 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the hooks that copy backups to other storage. All executables in the directory run sequentially after each
- * backup and after each agent start, and a failed hook is retried until it succeeds. Hooks are not passed a file name.
- * Each hook copies all backups that it has not copied yet, so a late or repeated run is harmless.
+ * Runs the hooks in the directory after each backup and after each agent start. Those that copy backups to other storage
+ * run in sequence, and the rehearsal, which can take long, beside them. A failed hook is retried until it succeeds, and
+ * delays no other. Hooks are not passed a file name. Each copies all backups that it has not copied yet, so a late or
+ * repeated run is harmless.
  *
  * <p>Not thread-safe, except for {@link #lastError}.
  */
@@ -41,6 +47,8 @@ public final class BackupHooks {
     /** Longer than the 20 seconds that the hook's systemd unit allows between SIGTERM and SIGKILL. */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
+    private static final String REHEARSAL = "rehearsal";
+
     private final Path directory;
     private final Hooks hooks;
     private final Time time;
@@ -48,18 +56,18 @@ public final class BackupHooks {
     /** Whether a backup was created since the hooks were last listed. */
     private boolean hasNewBackup = true;
 
-    /** The hooks that have not succeeded since they were last listed. */
-    private List<String> pending = new ArrayList<>();
+    /** The hooks that have to run, with the earliest time for that. */
+    private final SortedMap<String, Deadline> pending = new TreeMap<>();
 
-    private @Nullable RunningHook running;
-    private Deadline nextAttempt;
-    private volatile @Nullable String lastError;
+    private final Map<String, RunningHook> running = new TreeMap<>();
+
+    /** The last failure of each hook that has not succeeded since. The empty name stands for the directory. */
+    private final Map<String, String> errors = new ConcurrentSkipListMap<>();
 
     public BackupHooks(Path directory, Hooks hooks, Time time) {
         this.directory = directory;
         this.hooks = hooks;
         this.time = time;
-        this.nextAttempt = time.after(Duration.ZERO);
     }
 
     /** Schedules all hooks to run again after a new backup. */
@@ -67,50 +75,82 @@ public final class BackupHooks {
         hasNewBackup = true;
     }
 
-    /** Checks the running hook or starts the next one, and returns the delay until the next call. */
+    /** Checks the running hooks and starts those that are due. Returns the delay until the next call. */
     Duration poll() {
-        // If no hook is running, the name is empty and the error message below names the directory instead.
-        String name = running == null ? "" : running.name();
+        List.copyOf(running.keySet()).forEach(this::collect);
+        if (hasNewBackup) {
+            schedule();
+        }
+        for (String name : List.copyOf(pending.keySet())) {
+            boolean queued =
+                    running.keySet().stream().anyMatch(other -> other.equals(REHEARSAL) == name.equals(REHEARSAL));
+            if (!queued && Objects.requireNonNull(pending.get(name)).isExpired()) {
+                start(name);
+            }
+        }
+        return running.isEmpty()
+                ? pending.values().stream()
+                        .map(Deadline::remaining)
+                        .min(Comparator.naturalOrder())
+                        .orElse(hasNewBackup ? RETRY_DELAY : IDLE_INTERVAL)
+                : POLL_INTERVAL;
+    }
+
+    private void schedule() {
         try {
-            if (running != null) {
-                RunningHook hook = running;
-                Optional<HookResult> result = hook.result();
-                if (result.isEmpty()) {
-                    return POLL_INTERVAL;
-                }
-                running = null;
-                hook.stop(STOP_TIMEOUT);
-                if (!result.get().succeeded()) {
-                    throw new UnitException(result.get().message());
-                }
-                pending.remove(name);
-                log.info("Backup hook {} succeeded", directory.resolve(name));
-            }
-            if (!nextAttempt.isExpired()) {
-                return nextAttempt.remaining();
-            }
-            if (hasNewBackup) {
-                pending = listHooks();
-                hasNewBackup = false;
-            }
-            if (pending.isEmpty()) {
-                lastError = null;
-                return IDLE_INTERVAL;
-            }
-            name = pending.get(0);
-            running = hooks.start(name);
-            return POLL_INTERVAL;
+            List<String> names = listHooks();
+            pending.keySet().retainAll(names);
+            errors.keySet().retainAll(names);
+            names.forEach(name -> pending.putIfAbsent(name, time.after(Duration.ZERO)));
+            hasNewBackup = false;
         } catch (UnitException e) {
-            String message = "Backup hook " + directory.resolve(name) + " failed (retrying every "
-                    + RETRY_DELAY.toMinutes() + " min): " + e.getMessage();
-            log.warn("{}", message);
-            lastError = message;
-            // Move the hook to the end of the queue, so that it does not starve the others.
-            if (pending.remove(name)) {
-                pending.add(name);
+            report("", e);
+        }
+    }
+
+    private void start(String name) {
+        pending.remove(name);
+        try {
+            // An operator may have removed or disabled a hook that keeps failing.
+            if (isHook(directory.resolve(name))) {
+                running.put(name, hooks.start(name));
+            } else {
+                errors.remove(name);
             }
-            nextAttempt = time.after(RETRY_DELAY);
-            return RETRY_DELAY;
+        } catch (UnitException e) {
+            retryLater(name, e);
+        }
+    }
+
+    private void collect(String name) {
+        RunningHook hook = Objects.requireNonNull(running.get(name));
+        try {
+            Optional<HookResult> result = hook.result();
+            if (result.isEmpty()) {
+                return;
+            }
+            hook.stop(STOP_TIMEOUT);
+            if (!result.get().succeeded()) {
+                throw new UnitException(result.get().message());
+            }
+            errors.remove(name);
+            log.info("Backup hook {} succeeded", directory.resolve(name));
+        } catch (UnitException e) {
+            retryLater(name, e);
+        }
+        running.remove(name);
+    }
+
+    private void retryLater(String name, UnitException cause) {
+        report(name, cause);
+        pending.put(name, time.after(RETRY_DELAY));
+    }
+
+    private void report(String name, UnitException cause) {
+        String message = "Backup hook " + directory.resolve(name) + " failed (retrying every " + RETRY_DELAY.toMinutes()
+                + " min): " + cause.getMessage();
+        if (!message.equals(errors.put(name, message))) {
+            log.warn("{}", message);
         }
     }
 
@@ -141,8 +181,8 @@ public final class BackupHooks {
         }
     }
 
-    /** Returns the last failure, or empty once all hooks have succeeded. */
+    /** Returns the last failure of a hook, or empty once all hooks have succeeded. */
     Optional<String> lastError() {
-        return Optional.ofNullable(lastError);
+        return errors.values().stream().findFirst();
     }
 }

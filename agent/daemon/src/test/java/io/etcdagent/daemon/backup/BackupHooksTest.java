@@ -77,13 +77,15 @@ class BackupHooksTest {
     }
 
     @Test
-    void poll_hookFails_reportsErrorAndRetriesAfterOtherHooks() throws IOException {
+    void poll_hookFails_reportsErrorAndRetriesWithoutDelayingOthers() throws IOException {
         createExecutable("broken");
         createExecutable("working");
         BackupHooks hooks = newBackupHooks();
         runner.setResult(Optional.of(new HookResult(false, "exit status 3")));
-        poll(hooks, 5);
-        assertEquals(List.of("broken"), runner.startedHooks());
+        poll(hooks, 2);
+        runner.setResult(SUCCESS);
+        poll(hooks, 3);
+        assertEquals(List.of("broken", "working"), runner.startedHooks());
         assertTrue(hooks.lastError().orElseThrow().contains("/broken failed"), hooks.lastError()::toString);
         assertTrue(hooks.lastError().orElseThrow().endsWith("exit status 3"), hooks.lastError()::toString);
 
@@ -92,6 +94,21 @@ class BackupHooksTest {
         poll(hooks, 5);
         assertEquals(List.of("broken", "working", "broken"), runner.startedHooks());
         assertEquals(Optional.empty(), hooks.lastError());
+    }
+
+    @Test
+    void poll_rehearsalIsRunning_startsCopy() throws IOException {
+        createExecutable("rehearsal");
+        BackupHooks hooks = newBackupHooks();
+        runner.setResult(Optional.empty());
+        poll(hooks, 2);
+
+        createExecutable("rsync");
+        createExecutable("s3");
+        hooks.scheduleAll();
+        poll(hooks, 2);
+
+        assertEquals(List.of("rehearsal", "rsync"), runner.startedHooks());
     }
 
     @Test
