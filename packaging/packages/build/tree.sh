@@ -97,6 +97,7 @@ install_docs() {
     install_file 0644 "$sources/hooks.d/install-etcd-package" /usr/share/doc/etcd-agent/examples/install-etcd-package
     install_file 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
     install_file 0644 "$sources/examples/RestartIfHealthy.java" /usr/share/doc/etcd-agent/examples/RestartIfHealthy.java
+    install_file 0644 "$sources/examples/RollingRestart.java" /usr/share/doc/etcd-agent/examples/RollingRestart.java
 }
 
 # print_document FILE: prints a Markdown file with links that work in the package. An image, or a link to a file

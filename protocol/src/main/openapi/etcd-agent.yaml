@@ -1515,9 +1515,12 @@ components:
         acceptLoss:
           type: array
           maxItems: 64
-          description: For recover, join and rebuild, the names of the members whose data is given up. Must include each name in `GateView.loss`.
+          description: |
+            For recover, join and rebuild, the names of the members whose data is given up. Must include each name in `GateView.loss`.
+            With it, a stop prepares a rebuild on another host: it takes no lock, and needs no quorum. If the member may be serving,
+            the request must name all members and a `backup`.
           items: { type: string, maxLength: 500 }
-        backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
+        backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data. For a stop with `acceptLoss`, the backup that the caller has verified with the dry run of a rebuild." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
         targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: The etcd release that the hook is to install. It is passed as the hook's argument. }
@@ -1681,11 +1684,22 @@ components:
         notice: { $ref: "#/components/schemas/Notice", description: "The structured form of the message, once the operation has ended." }
         targetCluster: { type: string, description: The ID of the cluster that a join has found at its endpoint. }
         skipped: { type: boolean, description: Whether the operation succeeded because it had nothing to do. }
+        source: { $ref: "#/components/schemas/SourceView", description: Set by the dry run of a rebuild. }
         gates:
           type: array
           description: |
             The gates that failed or were overridden. A dry run lists all gates.
           items: { $ref: "#/components/schemas/GateView" }
+
+    SourceView:
+      description: The data that a rebuild on this host would use.
+      type: object
+      required: [revision, unappliedWrites, clientUrls]
+      properties:
+        revision: { type: integer, format: int64, description: "The revision of the member's data or of the backup, or 0 if it is unreadable." }
+        unappliedWrites: { type: integer, format: int64, description: "The committed writes that are only in the member's WAL, which a rebuild loses." }
+        clientUrls: { type: array, items: { type: string }, description: "Those that the member list has for this host, loopback addresses last." }
+        rebuiltFromRevision: { type: integer, format: int64, description: "If this host's member serves in a cluster that a rebuild has created, the revision of that rebuild's source." }
 
     OperationsView:
       type: object

@@ -19,7 +19,8 @@ import org.jspecify.annotations.Nullable;
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
  * @param cluster the expected ID of the cluster to join, in hexadecimal
- * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
+ * @param backup the name or path of the backup to rebuild from. Defaults to the member's data. For a stop, the
+ *     verified backup that another host is about to restore
  * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace
  * @param endpoint the client URL of a voter of the cluster to join
  * @param targetVersion the etcd version to install, which is passed to the hook as its argument
@@ -61,6 +62,11 @@ public record OperationRequest(
     /** Returns a request with default options. */
     public static OperationRequest of(OperationKind kind) {
         return new Builder(kind).build();
+    }
+
+    /** Returns whether this is a stop that gives up the member's data, and so its place in the quorum, for a rebuild on another host. */
+    public boolean stopsForRebuild() {
+        return kind == OperationKind.STOP && acceptLoss != null;
     }
 
     public OperationRequest withReason(@Nullable String value) {

@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param notice the structured form of the message, once the operation has finished
  * @param targetCluster for a join, the hexadecimal ID of the cluster at the requested endpoint
  * @param skipped whether the operation succeeded without changes because none were needed
+ * @param source for the dry run of a rebuild, the data that it would use
  */
 @Json
 public record OperationView(
@@ -33,7 +34,45 @@ public record OperationView(
         @Nullable DbSizeChange dbSize,
         @Nullable Notice notice,
         @Nullable String targetCluster,
-        boolean skipped) {
+        boolean skipped,
+        @Nullable SourceView source) {
+
+    public OperationView withNotice(Notice newNotice) {
+        return new OperationView(
+                id,
+                kind,
+                memberId,
+                memberName,
+                state,
+                phase,
+                message,
+                requestedBy,
+                reason,
+                startedAt,
+                endedAt,
+                gates,
+                dbSize,
+                newNotice,
+                targetCluster,
+                skipped,
+                source);
+    }
+
+    /**
+     * What a client needs to choose the host for a rebuild, and to recognize one that has already happened.
+     *
+     * @param revision the revision of the member's data or of the backup, or 0 if it is unreadable
+     * @param unappliedWrites the committed writes that are only in the member's WAL, which a rebuild loses
+     * @param clientUrls those that the member list has for this host, loopback addresses last
+     * @param rebuiltFromRevision if this host's member serves in a cluster that a rebuild has created, the revision of
+     *     that rebuild's source
+     */
+    @Json
+    public record SourceView(
+            long revision,
+            long unappliedWrites,
+            List<String> clientUrls,
+            @Nullable Long rebuiltFromRevision) {}
 
     /** The size of a member's database file before and after defragmentation. */
     @Json

@@ -25,7 +25,7 @@ import picocli.CommandLine.Mixin;
                     + " their names, or this member's name if there are none, or pass them with --accept-loss."
         },
         footer = {"  etcd-agentctl accept-rollback"})
-final class AcceptRollbackCommand implements Subcommand {
+final class AcceptRollbackCommand implements ClusterCommand {
 
     @Mixin
     private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
@@ -45,7 +45,10 @@ final class AcceptRollbackCommand implements Subcommand {
             if (members.isEmpty() || loss.members() != null || !ctl.terminal().interactive()) {
                 throw e;
             }
-            NoticeLayout.format(EtcdAgentCtl.toNotice(e.problem()), Color.YELLOW, e.gates())
+            NoticeLayout.format(
+                            ctl.steps().apply(EtcdAgentCtl.toNotice(e.problem())),
+                            Color.YELLOW,
+                            ctl.steps().applyToGates(e.gates()))
                     .forEach(ctl.terminal()::printError);
             return ctl.confirmLoss(members) ? accept(ctl, members) : ctl.reportNotConfirmed();
         }
@@ -53,10 +56,10 @@ final class AcceptRollbackCommand implements Subcommand {
 
     private ExitCode accept(EtcdAgentCtl ctl, @Nullable List<String> members) throws AgentException, CommandException {
         AcceptRollbackRequest request = new AcceptRollbackRequest(reason.text(), members);
-        return ctl.print(ctl.request(agent -> agent.acceptRollback(request)), AcceptRollbackCommand::format);
+        return ctl.print(ctl.request(agent -> agent.acceptRollback(request)), result -> format(result, ctl.steps()));
     }
 
-    private static List<String> format(AcceptedRollback result) {
+    private static List<String> format(AcceptedRollback result, RemoteSteps steps) {
         Notice notice = Notice.of("Accepted the current data of cluster " + result.clusterId() + " at revision "
                         + result.revision() + ".")
                 .withDetail("The other agents will pick up the change within a few seconds.");
@@ -68,6 +71,6 @@ final class AcceptRollbackCommand implements Subcommand {
         }
         notice = notice.withDetail(
                 "Restart clients that cache revisions, unless the restore used --bump-revision and --mark-compacted.");
-        return NoticeLayout.format(notice.withNext(result.next()), Color.GREEN);
+        return NoticeLayout.format(notice.withNext(steps.apply(result.next())), Color.GREEN);
     }
 }

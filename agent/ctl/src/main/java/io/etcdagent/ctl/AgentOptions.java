@@ -5,6 +5,8 @@ import static io.etcdagent.ctl.CommandException.usage;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentAddress;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.client.TlsTransport;
 import io.etcdagent.protocol.client.Transport;
 import io.etcdagent.protocol.client.UnixSocketTransport;
@@ -13,8 +15,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
@@ -42,8 +48,8 @@ final class AgentOptions {
     @Option(
             names = "--host",
             scope = ScopeType.INHERIT,
-            paramLabel = "HOST[:PORT]",
-            description = "Remote agent; default port 2390 (" + HOST_VARIABLE + ")")
+            paramLabel = "HOSTS",
+            description = "ssh://[USER@]HOST or HOST[:PORT]; a list has commas (" + HOST_VARIABLE + ")")
     private @Nullable String host;
 
     @Option(
@@ -79,36 +85,58 @@ final class AgentOptions {
     }
 
     /**
-     * Returns the transport to the selected agent, without connecting. An option takes precedence over its variable,
-     * and {@code --socket} takes precedence over all variables.
+     * Returns the selected agents, without connecting. An option takes precedence over its variable, and {@code
+     * --socket} takes precedence over all variables.
      */
-    Transport transport() throws CommandException {
+    List<AgentHost> hosts(Duration timeout) throws CommandException {
         boolean hasRemoteOption = host != null || cert != null || key != null || cacert != null;
-        if (socket != null) {
-            if (hasRemoteOption) {
-                throw usage("To reach a remote agent, use --host, --cert, --key and --cacert without --socket.");
-            }
-            return new UnixSocketTransport(socket);
+        if (socket != null && hasRemoteOption) {
+            throw usage("To reach a remote agent, use --host, --cert, --key and --cacert without --socket.");
         }
-        if (!hasRemoteOption && variable(HOST_VARIABLE).isEmpty()) {
-            return new UnixSocketTransport(defaultSocket());
+        if (socket != null || (!hasRemoteOption && variable(HOST_VARIABLE).isEmpty())) {
+            Transport transport = new UnixSocketTransport(socket == null ? defaultSocket() : socket);
+            return List.of(new AgentHost(Optional.empty(), "This host", new AgentClient(transport, timeout)));
         }
-        String address = require(host, "--host", HOST_VARIABLE);
-        Path certFile = Path.of(require(cert, "--cert", CERT_VARIABLE));
-        Path keyFile = Path.of(require(key, "--key", KEY_VARIABLE));
-        Path caFile = Path.of(require(cacert, "--cacert", CACERT_VARIABLE));
+        List<String> addresses = List.of(require(host, "--host", HOST_VARIABLE).split(",", -1));
+        if (Set.copyOf(addresses).size() < addresses.size()) {
+            throw usage("--host lists a host twice.");
+        }
+        List<AgentHost> hosts = new ArrayList<>();
         try {
-            Transport transport = new TlsTransport(AgentAddress.parse(address), certFile, keyFile, caFile);
-            requireNotWorldReadable(keyFile);
-            return transport;
+            for (String address : addresses) {
+                hosts.add(remoteHost(address, timeout));
+            }
         } catch (TlsFilesException | IllegalArgumentException e) {
             throw new CommandException(ExitCode.USAGE, Notice.of(String.valueOf(e.getMessage())), e);
         }
+        return hosts;
     }
 
-    /** Returns the agent that {@code --host} selects. Unlike ETCD_AGENTCTL_HOST, it applies to one command only. */
-    Optional<String> hostOption() {
-        return Optional.ofNullable(host);
+    private AgentHost remoteHost(String address, Duration timeout) throws CommandException, TlsFilesException {
+        if (address.startsWith(SshTransport.SCHEME)) {
+            SshTransport transport = new SshTransport(address);
+            return new AgentHost(Optional.of(address), transport.host(), new AgentClient(transport, timeout));
+        }
+        AgentAddress tcpAddress = AgentAddress.parse(address);
+        if (cert == null && variable(CERT_VARIABLE).isEmpty()) {
+            throw usage("To reach a remote agent, add --cert or set " + CERT_VARIABLE + ". Or write "
+                    + SshTransport.SCHEME + address + " to use SSH.");
+        }
+        Path certFile = Path.of(require(cert, "--cert", CERT_VARIABLE));
+        Path keyFile = Path.of(require(key, "--key", KEY_VARIABLE));
+        Path caFile = Path.of(require(cacert, "--cacert", CACERT_VARIABLE));
+        Transport transport = new TlsTransport(tcpAddress, certFile, keyFile, caFile);
+        requireNotWorldReadable(keyFile);
+        return new AgentHost(Optional.of(address), tcpAddress.host(), new AgentClient(transport, timeout));
+    }
+
+    /** Returns the TLS options of the command line, each with a leading space. The variables also apply to the next command. */
+    String tlsOptions() {
+        return new FollowUpCommand("")
+                .addOption("--cert", cert)
+                .addOption("--key", key)
+                .addOption("--cacert", cacert)
+                .toString();
     }
 
     private String require(@Nullable String value, String option, String variable) throws CommandException {

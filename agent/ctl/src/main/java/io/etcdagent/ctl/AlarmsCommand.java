@@ -22,7 +22,7 @@ import picocli.CommandLine.Option;
         synopsisSubcommandLabel = "[list|clear]",
         description = "List active alarms, or clear a NOSPACE alarm",
         footer = {"  etcd-agentctl alarms", "  etcd-agentctl alarms clear --dry-run"})
-class AlarmsCommand implements Subcommand {
+class AlarmsCommand implements ClusterCommand {
 
     static CommandLine commandLine() {
         return new CommandLine(new AlarmsCommand())
@@ -67,7 +67,7 @@ class AlarmsCommand implements Subcommand {
                 "  etcd-agentctl alarms clear --dry-run",
                 "  etcd-agentctl alarms clear --keep-revisions 1000 --reason 'too many events'"
             })
-    static final class ClearCommand implements Subcommand {
+    static final class ClearCommand implements ClusterCommand {
 
         @Mixin
         private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();

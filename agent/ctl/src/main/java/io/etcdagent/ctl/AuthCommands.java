@@ -25,7 +25,7 @@ final class AuthCommands {
             name = "users",
             description = {"List etcd users and their roles", ROOT_ROLE_NOTE},
             footer = {"  etcd-agentctl users", "  etcd-agentctl users -o json"})
-    static final class UsersCommand implements Subcommand {
+    static final class UsersCommand implements ClusterCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
@@ -48,7 +48,7 @@ final class AuthCommands {
             name = "roles",
             description = {"List etcd roles and their permissions", ROOT_ROLE_NOTE},
             footer = {"  etcd-agentctl roles", "  etcd-agentctl roles -o json"})
-    static final class RolesCommand implements Subcommand {
+    static final class RolesCommand implements ClusterCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {

@@ -137,7 +137,9 @@ class BackupCommand implements Subcommand {
         try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
             while (task.state() == OperationState.RUNNING) {
                 progress.update(task::message);
-                TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL_MILLIS);
+                // Each request to a remote agent is a handshake or a login.
+                TimeUnit.MILLISECONDS.sleep(
+                        POLL_INTERVAL_MILLIS * (ctl.host().address().isPresent() ? 10 : 1));
                 task = requireTask(ctl.agent().backups());
                 if (!task.id().equals(initialTask.id())) {
                     throw agentRestarted();
@@ -150,7 +152,7 @@ class BackupCommand implements Subcommand {
         Notice notice = Notice.of(outcome)
                 .withDetail(task.message())
                 .withNext(request.verify() && !succeeded ? List.of(CREATE_BACKUP) : List.of());
-        ctl.print(task, result -> NoticeLayout.format(notice, succeeded ? Color.GREEN : Color.RED));
+        ctl.print(task, result -> NoticeLayout.format(ctl.steps().apply(notice), succeeded ? Color.GREEN : Color.RED));
         return succeeded ? ExitCode.OK : ExitCode.FAILED;
     }
 

@@ -27,7 +27,7 @@ final class DataCommands {
                 "Unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in PREFIX."
             },
             footer = {"  etcd-agentctl keys /registry/pods/", "  etcd-agentctl keys --consistency=s --keys-only"})
-    static final class KeysCommand implements Subcommand {
+    static final class KeysCommand implements ClusterCommand {
 
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
@@ -61,7 +61,7 @@ final class DataCommands {
                 "Unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in KEY."
             },
             footer = {"  etcd-agentctl get /registry/namespaces/default", "  etcd-agentctl get /blob --raw > blob"})
-    static final class GetCommand implements Subcommand {
+    static final class GetCommand implements ClusterCommand {
 
         @Mixin
         private final KeyParameter key = new KeyParameter();
@@ -94,7 +94,7 @@ final class DataCommands {
                         + " includes free pages. To reclaim the space, run 'etcdctl compact', then 'etcd-agentctl defragment'."
             },
             footer = {"  etcd-agentctl prefixes", "  etcd-agentctl prefixes --depth 3 /registry/"})
-    static final class PrefixesCommand implements Subcommand {
+    static final class PrefixesCommand implements ClusterCommand {
 
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
@@ -124,7 +124,7 @@ final class DataCommands {
             name = "leases",
             description = "List leases and their keys",
             footer = {"  etcd-agentctl leases", "  etcd-agentctl leases --consistency=s"})
-    static final class LeasesCommand implements Subcommand {
+    static final class LeasesCommand implements ClusterCommand {
 
         @Mixin
         private final ConsistencyOption consistency = new ConsistencyOption();

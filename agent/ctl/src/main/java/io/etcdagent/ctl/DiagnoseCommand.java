@@ -23,11 +23,11 @@ final class DiagnoseCommand implements Subcommand {
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         DiagnosisReport report = ctl.agent().diagnosis();
-        ctl.print(report, DiagnoseCommand::format);
+        ctl.print(report, view -> format(view, ctl.steps()));
         return report.healthy() && report.findings().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private static List<String> format(DiagnosisReport report) {
+    private static List<String> format(DiagnosisReport report, RemoteSteps steps) {
         List<String> lines = new ArrayList<>();
         List<FindingView> findings = report.findings();
         if (findings.isEmpty()) {
@@ -37,13 +37,13 @@ final class DiagnoseCommand implements Subcommand {
                             ? Color.GREEN.apply("No problems found with " + subject + ".")
                             : Color.RED.apply(subject + " is unhealthy, but no known cause was found."));
             lines.add("  " + report.summary());
-            lines.addAll(NoticeLayout.formatNextSteps(report.next()));
+            lines.addAll(NoticeLayout.formatNextSteps(steps.apply(report.next())));
         }
         for (int i = 0; i < findings.size(); i++) {
             if (i > 0) {
                 lines.add("");
             }
-            addFinding(findings.get(i), i == 0 ? Color.RED.apply("PROBLEM") : Color.YELLOW.apply("ALSO"), lines);
+            addFinding(findings.get(i), i == 0 ? Color.RED.apply("PROBLEM") : Color.YELLOW.apply("ALSO"), steps, lines);
         }
         for (String skippedCheck : report.skippedChecks()) {
             lines.add("");
@@ -57,7 +57,7 @@ final class DiagnoseCommand implements Subcommand {
         return lines;
     }
 
-    private static void addFinding(FindingView finding, String label, List<String> lines) {
+    private static void addFinding(FindingView finding, String label, RemoteSteps steps, List<String> lines) {
         lines.add(label + ' ' + finding.id() + ": " + finding.diagnosis());
         String evidence = finding.evidence();
         if (evidence != null) {
@@ -67,7 +67,9 @@ final class DiagnoseCommand implements Subcommand {
         lines.add("  Caution:  " + finding.avoid());
 
         addLabeled(
-                "  Next:     ", finding.nextSteps().stream().map(NextStep::text).toList(), lines);
+                "  Next:     ",
+                steps.apply(finding.nextSteps()).stream().map(NextStep::text).toList(),
+                lines);
     }
 
     /** Adds the label before the first value, and aligns the remaining values below that value. */

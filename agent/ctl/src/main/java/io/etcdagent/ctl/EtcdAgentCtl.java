@@ -19,10 +19,12 @@ import java.time.InstantSource;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.IVersionProvider;
@@ -75,9 +77,15 @@ final class EtcdAgentCtl {
     private final Terminal terminal;
     private final InstantSource clock;
     private final int columns;
+    private final String searchPath;
 
     /** Created lazily, because help and the offline commands do not need an agent. */
-    private @Nullable AgentClient agent;
+    private @Nullable List<AgentHost> hosts;
+
+    /** The host that the next request is for. */
+    private @Nullable AgentHost selected;
+
+    private @Nullable Interruption interruption;
 
     private @Nullable ParseResult parseResult;
 
@@ -87,6 +95,7 @@ final class EtcdAgentCtl {
         this.terminal = terminal;
         this.agentOptions = new AgentOptions(environment);
         this.clock = clock;
+        this.searchPath = environment.getOrDefault("PATH", "/bin:/usr/bin");
         this.columns = Paragraph.columns(environment);
     }
 
@@ -121,19 +130,89 @@ final class EtcdAgentCtl {
         return columns;
     }
 
-    /** Returns the client for the selected agent. */
-    AgentClient agent() throws CommandException {
-        if (agent == null) {
-            agent = new AgentClient(agentOptions.transport(), timeout);
-            // A suggested command that is pasted into the same shell would be sent to a different agent.
-            if (terminal.interactive()) {
-                agentOptions
-                        .hostOption()
-                        .ifPresent(host -> terminal.printError(
-                                "Any suggested commands apply to " + host + ". Run them on that host."));
+    /** Returns the agents on the command line, or else the local one. */
+    List<AgentHost> hosts() throws CommandException {
+        if (hosts == null) {
+            hosts = agentOptions.hosts(timeout);
+        }
+        return hosts;
+    }
+
+    /** Directs the following requests to one of the {@link #hosts}. */
+    void select(AgentHost host) {
+        selected = host;
+    }
+
+    /** Selects the first of several agents that responds. If none does, the last one is left to report that. */
+    void selectResponding() throws CommandException {
+        List<AgentHost> all = hosts();
+        for (AgentHost host : all.subList(0, all.size() - 1)) {
+            try {
+                host.client().health();
+                selected = host;
+                return;
+            } catch (AgentException e) {
+                terminal.printError(e.getMessage() + ". Trying the next host.");
             }
         }
-        return agent;
+        selected = all.get(all.size() - 1);
+    }
+
+    /** Returns the selected host. A command that has selected none acts on one member, and so refuses a list. */
+    AgentHost host() throws CommandException {
+        if (selected == null) {
+            if (hosts().size() > 1) {
+                throw CommandException.usage("This command acts on one member, so --host must name one host.");
+            }
+            selected = hosts().get(0);
+        }
+        return selected;
+    }
+
+    /** Returns the client for the selected agent. */
+    AgentClient agent() throws CommandException {
+        return host().client();
+    }
+
+    /** Returns what adapts the steps of the selected agent to this machine. A request must have been sent. */
+    RemoteSteps steps() {
+        return steps(Objects.requireNonNull(selected));
+    }
+
+    RemoteSteps steps(AgentHost origin) {
+        return new RemoteSteps(origin, Objects.requireNonNull(hosts), agentOptions.tlsOptions());
+    }
+
+    /** Returns a copy of the current command line. */
+    FollowUpCommand commandLine() {
+        return FollowUpCommand.of(Objects.requireNonNull(parseResult));
+    }
+
+    /** Returns the arguments after {@code --}. */
+    List<String> trailingArguments() {
+        return FollowUpCommand.trailingArguments(Objects.requireNonNull(parseResult));
+    }
+
+    /** Returns whether execvp(3) would find the program. */
+    boolean isExecutable(String program) {
+        return (program.contains("/")
+                        ? Stream.of(Path.of(program))
+                        : Stream.of(searchPath.split(":", -1)).map(directory -> Path.of(directory, program)))
+                .anyMatch(file -> Files.isRegularFile(file) && Files.isExecutable(file));
+    }
+
+    /** From now on, a signal ends the process only once the command has ended and its result is printed. */
+    Interruption delayExit() {
+        interruption = new Interruption();
+        return interruption;
+    }
+
+    /** Ends the effect of {@link #delayExit}. */
+    void allowExit() {
+        if (interruption != null) {
+            terminal.out().flush();
+            interruption.close();
+        }
     }
 
     /** Returns the etcd user (the owner of the socket directory), or empty if it is root or the current user. */
@@ -160,12 +239,19 @@ final class EtcdAgentCtl {
     <T> T request(AgentCall<T> request) throws AgentException, CommandException {
         try {
             return request.call(agent());
-        } catch (AgentProblemException e) {
-            if (e.problem().status() == CONFLICT && e.gates().isEmpty()) {
-                throw new CommandException(ExitCode.REFUSED, toNotice(e.problem()), e);
-            }
-            throw e;
+        } catch (AgentException e) {
+            throw translate(e);
         }
+    }
+
+    /** Throws if the failure of a mutating request is a conflict, and otherwise returns it. */
+    AgentException translate(AgentException failure) throws CommandException {
+        if (failure instanceof AgentProblemException e
+                && e.problem().status() == CONFLICT
+                && e.gates().isEmpty()) {
+            throw new CommandException(ExitCode.REFUSED, steps().apply(toNotice(e.problem())), e);
+        }
+        return failure;
     }
 
     /** Returns the problem's notice, or creates one from its detail message. */

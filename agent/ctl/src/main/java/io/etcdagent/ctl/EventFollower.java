@@ -40,6 +40,7 @@ final class EventFollower<T extends Record> {
     private final Predicate<T> isLast;
     private final Consumer<String> statusListener;
     private final Duration reconnectTimeout;
+    private final RemoteSteps steps;
 
     /** The {@link System#nanoTime} at which the connection was lost, or null while connected. */
     private @Nullable Long disconnectedAtNanos;
@@ -50,7 +51,12 @@ final class EventFollower<T extends Record> {
      * @param statusListener receives messages about lost and restored connections
      */
     EventFollower(
-            EventSource<T> source, Predicate<T> isLast, Consumer<String> statusListener, Duration reconnectTimeout) {
+            EventSource<T> source,
+            Predicate<T> isLast,
+            Consumer<String> statusListener,
+            Duration reconnectTimeout,
+            RemoteSteps steps) {
+        this.steps = steps;
         this.source = source;
         this.isLast = isLast;
         this.statusListener = statusListener;
@@ -69,17 +75,22 @@ final class EventFollower<T extends Record> {
         // Start a new line after the ^C that the terminal has echoed.
         InterruptHook interruptHook = new InterruptHook(() -> {
             terminal.printError("");
-            NoticeLayout.format(interruptNotice, Color.PLAIN).forEach(terminal::printError);
+            NoticeLayout.format(steps.apply(interruptNotice), Color.PLAIN).forEach(terminal::printError);
         });
         try {
-            while (true) {
-                Optional<T> lastEvent = readEvents(listener);
-                if (lastEvent.isPresent()) {
-                    return lastEvent.get();
-                }
-            }
+            return follow(listener);
         } finally {
             interruptHook.remove();
+        }
+    }
+
+    /** For a caller that handles an interruption itself. */
+    T follow(Consumer<T> listener) throws AgentException, CommandException, InterruptedException {
+        while (true) {
+            Optional<T> lastEvent = readEvents(listener);
+            if (lastEvent.isPresent()) {
+                return lastEvent.get();
+            }
         }
     }
 
@@ -133,8 +144,9 @@ final class EventFollower<T extends Record> {
         }
     }
 
-    private static CommandException outcomeUnknown(Notice notice) {
+    private CommandException outcomeUnknown(Notice notice) {
         return new CommandException(
-                ExitCode.UNREACHABLE, notice.withNext("To check whether it is still running", "etcd-agentctl health"));
+                ExitCode.UNREACHABLE,
+                steps.apply(notice.withNext("To check whether it is still running", "etcd-agentctl health")));
     }
 }

@@ -31,17 +31,24 @@ final class FollowUpCommand {
     private final String command;
     private final List<Argument> arguments = new ArrayList<>();
 
+    /** The arguments after {@code --}, which must stay last. */
+    private List<String> trailing = List.of();
+
     FollowUpCommand(String command) {
         this.command = command;
     }
 
     /** Copies a parsed command line. */
-    private static FollowUpCommand of(ParseResult parseResult) {
-        String parameters = leafCommand(parseResult).positionalParameters().stream()
+    static FollowUpCommand of(ParseResult parseResult) {
+        List<String> values = leafCommand(parseResult).positionalParameters().stream()
                 .flatMap(parameter -> parameter.originalStringValues().stream())
+                .toList();
+        List<String> trailing = trailingArguments(parseResult);
+        String parameters = values.subList(0, Math.max(0, values.size() - trailing.size())).stream()
                 .map(value -> " " + ShellWords.quote(value))
                 .collect(Collectors.joining());
         FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName() + parameters);
+        result.trailing = trailing;
         for (ParseResult level = parseResult; level != null; level = level.subcommand()) {
             for (OptionSpec option : level.matchedOptionsSet()) {
                 if (option.arity().max() == 0) {
@@ -98,6 +105,26 @@ final class FollowUpCommand {
         return Optional.of(new NextStep(purpose, result.toString()));
     }
 
+    static List<String> trailingArguments(ParseResult parseResult) {
+        return parseResult.originalArgs().stream()
+                .dropWhile(argument -> !argument.equals("--"))
+                .skip(1)
+                .toList();
+    }
+
+    FollowUpCommand withHosts(List<AgentHost> hosts) {
+        return setOption("--host", AgentHost.joinAddresses(hosts));
+    }
+
+    /** A loss cannot be accepted by pasting. */
+    FollowUpCommand withoutConsent() {
+        return removeOption(RetryOption.ACCEPT_LOSS.option());
+    }
+
+    FollowUpCommand setOption(String option, String value) {
+        return removeOption(option).addOption(option, value);
+    }
+
     private static CommandSpec leafCommand(ParseResult parseResult) {
         return parseResult.hasSubcommand() ? leafCommand(parseResult.subcommand()) : parseResult.commandSpec();
     }
@@ -126,6 +153,10 @@ final class FollowUpCommand {
 
     @Override
     public String toString() {
-        return command + arguments.stream().map(argument -> " " + argument).collect(Collectors.joining());
+        return command
+                + arguments.stream().map(argument -> " " + argument).collect(Collectors.joining())
+                + (trailing.isEmpty()
+                        ? ""
+                        : trailing.stream().map(ShellWords::quote).collect(Collectors.joining(" ", " -- ", "")));
     }
 }

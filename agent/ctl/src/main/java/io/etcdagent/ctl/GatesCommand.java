@@ -21,13 +21,14 @@ final class GatesCommand implements Subcommand {
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         GatesReport report = ctl.agent().gates();
-        ctl.print(report, GatesCommand::format);
+        ctl.print(report, view -> format(view, ctl.steps()));
         return report.passed() ? ExitCode.OK : ExitCode.REFUSED;
     }
 
-    private static List<String> format(GatesReport report) {
+    private static List<String> format(GatesReport report, RemoteSteps steps) {
         String member = formatMember(report.memberName(), report.memberId());
         Notice notice = Notice.of(member + (report.passed() ? " can be restarted now." : " cannot be restarted now."));
-        return NoticeLayout.formatWithAllGates(notice, report.passed() ? Color.GREEN : Color.RED, report.gates());
+        return NoticeLayout.formatWithAllGates(
+                notice, report.passed() ? Color.GREEN : Color.RED, steps.applyToGates(report.gates()));
     }
 }

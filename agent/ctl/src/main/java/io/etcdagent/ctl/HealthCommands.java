@@ -11,12 +11,15 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -36,6 +39,7 @@ final class HealthCommands {
                         + " The first line reports the most severe problem. A running operation, pending work and an active rollout are"
                         + " also shown. The exit status is 0 if healthy, 5 if degraded, and 4 without quorum. Warnings do not affect it."
                         + " Lines are broken at 80 columns, or at $COLUMNS. -o classic uses the output format of 'etcdctl cluster-health'."
+                        + " With a list in --host, asks every agent, and so shows each member's cause without a quorum."
                         + " To change the warning thresholds, see ETCD_AGENT_WARN_* in etcd-agent(8)."
             },
             footer = {"  etcd-agentctl health", "  etcd-agentctl health --detail"})
@@ -47,14 +51,53 @@ final class HealthCommands {
         private boolean detail;
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            HealthReport report = ctl.agent().freshHealth();
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            if (ctl.hosts().size() > 1) {
+                return askAll(ctl);
+            }
+            HealthReport report = ctl.host().checkHealth();
+            print(ctl, report, ctl.steps().apply(report.next()), detail);
+            return ExitCode.of(overallVerdict(report));
+        }
+
+        private static void print(EtcdAgentCtl ctl, HealthReport report, List<NextStep> steps, boolean detail) {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(formatClassic(report));
             } else {
-                ctl.print(report, view -> HealthScreen.format(view, detail, ctl.columns()));
+                ctl.print(report, view -> HealthScreen.format(view, steps, detail, ctl.columns()));
             }
-            return ExitCode.of(overallVerdict(report));
+        }
+
+        /** An agent that does not respond, and a second cluster, make the result at least degraded. */
+        private ExitCode askAll(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            Survey survey = Survey.of(ctl.hosts());
+            Map<AgentHost, HealthReport> reports = survey.reports();
+            List<String> problems = new ArrayList<>();
+            survey.failures().values().forEach(failure -> problems.add(failure.getMessage() + "."));
+            if (survey.hostsByCluster().size() > 1) {
+                problems.add(survey.describeClusters());
+            }
+            if (reports.isEmpty()) {
+                throw new CommandException(
+                        ExitCode.UNREACHABLE, Notice.of("No agent responds.").withDetails(problems));
+            }
+            HealthReport summary = HealthSummary.merge(reports, problems, ctl);
+            if (ctl.isJson() || (detail && ctl.format != EtcdAgentCtl.OutputFormat.CLASSIC)) {
+                reports.forEach((host, report) -> printOneOfMany(ctl, host, report));
+                problems.forEach(ctl.terminal()::printError);
+            } else {
+                print(ctl, summary, summary.next(), false);
+            }
+            return ExitCode.of(overallVerdict(summary));
+        }
+
+        private static void printOneOfMany(EtcdAgentCtl ctl, AgentHost host, HealthReport report) {
+            if (ctl.isJson()) {
+                ctl.terminal().print(ctl.toJsonLine(report));
+            } else {
+                ctl.terminal().print(Color.BOLD.apply("==> " + host.name() + " <=="));
+                print(ctl, report, ctl.steps(host).apply(report.next()), true);
+            }
         }
     }
 
@@ -69,7 +112,7 @@ final class HealthCommands {
                         + " on its host. If it is running and you want to keep its data, use 'accept-rollback'."
             },
             footer = {"  etcd-agentctl members", "  etcd-agentctl members -o json | jq -r '.members[].id'"})
-    static final class MembersCommand implements Subcommand {
+    static final class MembersCommand implements ClusterCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {

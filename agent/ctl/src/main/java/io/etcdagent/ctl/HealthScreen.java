@@ -16,6 +16,7 @@ import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView.DisruptionView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
@@ -49,13 +50,13 @@ final class HealthScreen {
         this.reasons = report.reasons().isEmpty() ? untypedReasons(report) : report.reasons();
     }
 
-    static List<String> format(HealthReport report, boolean detail, int columns) {
+    static List<String> format(HealthReport report, List<NextStep> steps, boolean detail, int columns) {
         HealthScreen screen = new HealthScreen(report, detail, columns);
         screen.addReasons();
         screen.addActivity();
         screen.addMembers();
         screen.addChecks();
-        screen.lines.addAll(NoticeLayout.formatNextSteps(report.next(), columns));
+        screen.lines.addAll(NoticeLayout.formatNextSteps(steps, columns));
         return screen.lines;
     }
 

@@ -35,11 +35,11 @@ final class LockCommands {
                 "To block all restarts until you press Ctrl-C:",
                 "  etcdctl lock /etcd-agent/lock/restart"
             })
-    static final class LockCommand implements Subcommand {
+    static final class LockCommand implements ClusterCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().lock(), LockCommands::format);
+            return ctl.print(ctl.agent().lock(), lock -> format(lock, ctl.steps()));
         }
     }
 
@@ -81,7 +81,7 @@ final class LockCommands {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
             if (operation == null) {
                 LockView lock = ctl.agent().lock();
-                ctl.print(lock, UnlockCommand::formatUnlockOptions);
+                ctl.print(lock, view -> formatUnlockOptions(view, ctl.steps()));
                 return lock.disruption() == null ? ExitCode.OK : ExitCode.USAGE;
             }
             UnlockRequest request = new UnlockRequest(operation, reason.require("unlock"), force);
@@ -92,7 +92,7 @@ final class LockCommands {
             return ctl.print(ctl.request(agent -> agent.unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();
                 lines.add(Color.GREEN.apply("Removed the disruption record of operation " + request.operation() + "."));
-                lines.addAll(format(lock));
+                lines.addAll(format(lock, ctl.steps()));
                 return lines;
             });
         }
@@ -107,19 +107,19 @@ final class LockCommands {
             return input.isPresent() && input.get().equals(operation);
         }
 
-        private static List<String> formatUnlockOptions(LockView lock) {
+        private static List<String> formatUnlockOptions(LockView lock, RemoteSteps steps) {
             DisruptionView disruption = lock.disruption();
             if (disruption == null) {
                 return List.of("Nothing to unlock: there is no disruption record.");
             }
 
             List<String> lines = new ArrayList<>(formatDisruption(disruption));
-            lines.addAll(NoticeLayout.formatNextSteps(lock.next()));
+            lines.addAll(NoticeLayout.formatNextSteps(steps.apply(lock.next())));
             return lines;
         }
     }
 
-    private static List<String> format(LockView lock) {
+    private static List<String> format(LockView lock, RemoteSteps steps) {
         List<String> lines = new ArrayList<>();
         HolderView holder = lock.holder();
         if (holder == null) {
@@ -135,7 +135,7 @@ final class LockCommands {
         lines.addAll(formatDisruption(lock));
         DisruptionView disruption = lock.disruption();
         if (disruption != null) {
-            lines.addAll(NoticeLayout.formatNextSteps(disruption.releaseSteps()));
+            lines.addAll(NoticeLayout.formatNextSteps(steps.apply(disruption.releaseSteps())));
         }
         return lines;
     }

@@ -18,6 +18,10 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
+import io.etcdagent.protocol.client.SshTransport;
+import io.etcdagent.protocol.client.StdioBridge;
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
@@ -65,6 +69,7 @@ public final class Main {
             Map.entry("db", "Without an agent"));
 
     private static final int BAD_REQUEST = 400;
+    private static final int FORBIDDEN = 403;
     private static final String ERROR_PREFIX = "etcd-agentctl: ";
 
     private final EtcdAgentCtl ctl;
@@ -74,6 +79,13 @@ public final class Main {
     }
 
     public static void main(String[] arguments) {
+        if (List.of(arguments).equals(List.of(StdioBridge.COMMAND))) {
+            StdioBridge.run(
+                    new AgentOptions(System.getenv()).defaultSocket(),
+                    System.in,
+                    new FileOutputStream(FileDescriptor.out));
+            return;
+        }
         StandardOutput output = new StandardOutput();
         Terminal terminal = Terminal.fromEnvironment(System.getenv(), output);
         int code = run(terminal, System.getenv(), InstantSource.system(), arguments);
@@ -95,9 +107,14 @@ public final class Main {
         List<String> namedCommands =
                 COMMANDS.keySet().stream().filter(argumentList::contains).toList();
         boolean needsAllCommands = namedCommands.isEmpty() && !argumentList.contains("--version");
-        return new Main(new EtcdAgentCtl(terminal, environment, clock))
-                .buildCommandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
-                .execute(arguments);
+        EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, environment, clock);
+        try {
+            return new Main(ctl)
+                    .buildCommandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
+                    .execute(arguments);
+        } finally {
+            ctl.allowExit();
+        }
     }
 
     private static Map<String, Supplier<Object>> createCommands() {
@@ -261,6 +278,9 @@ public final class Main {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC && !(command instanceof HealthCommand)) {
                 throw CommandException.usage("-o classic is supported only by the health command.");
             }
+            if (command.worksOnAnyMember()) {
+                ctl.selectResponding();
+            }
             return command.run(ctl).code();
         } catch (CommandException e) {
             return report(e, commandLine).code();
@@ -339,12 +359,25 @@ public final class Main {
     private ExitCode report(AgentException e, Subcommand command) {
         Notice notice = toNotice(e);
         notice = command.nextStep(e).map(notice::withNext).orElse(notice);
+        if (!(e instanceof AgentUnreachableException unreachable)
+                || unreachable.reason().isOnAgentHost()) {
+            notice = ctl.steps().apply(notice);
+        }
+        if (isDenied(e)
+                && ctl.steps()
+                        .origin()
+                        .address()
+                        .filter(address -> address.startsWith(SshTransport.SCHEME))
+                        .isPresent()) {
+            notice = notice.withDetail("Over SSH, sudo is used if it allows this without a password: etcd-agentctl "
+                    + StdioBridge.COMMAND);
+        }
         if (!(e instanceof AgentProblemException problem)) {
             printError(notice);
             return ExitCode.UNREACHABLE;
         }
         if (!problem.gates().isEmpty()) {
-            printRefusal(ctl.withRetryStep(notice, problem.gates()), problem.gates());
+            printRefusal(ctl.withRetryStep(notice, problem.gates()), ctl.steps().applyToGates(problem.gates()));
             return ExitCode.REFUSED;
         }
         printError(notice);
@@ -354,6 +387,14 @@ public final class Main {
             case UNAVAILABLE, NOT_READY -> ExitCode.UNAVAILABLE;
             default -> problem.problem().status() == BAD_REQUEST ? ExitCode.USAGE : ExitCode.FAILED;
         };
+    }
+
+    private static boolean isDenied(AgentException e) {
+        return (e instanceof AgentProblemException problem
+                        && problem.problem().status() == FORBIDDEN
+                        && problem.kind() != AgentProblemException.Kind.DENIED_BY_ETCD)
+                || (e instanceof AgentUnreachableException unreachable
+                        && unreachable.reason() == AgentUnreachableException.Reason.PERMISSION_DENIED);
     }
 
     private static Notice toNotice(AgentException e) {

@@ -70,7 +70,7 @@ final class MembershipCommands {
                 "  etcd-agentctl remove etcd-3 --dry-run",
                 "  etcd-agentctl remove etcd-3 --override host-lost --reason 'VM deleted'"
             })
-    static final class RemoveCommand extends MembershipCommand {
+    static final class RemoveCommand extends MembershipCommand implements ClusterCommand {
 
         @Parameters(paramLabel = "MEMBER", description = "Name or ID, as shown by 'etcd-agentctl members'")
         private String member = "";

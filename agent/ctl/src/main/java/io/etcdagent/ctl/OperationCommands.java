@@ -3,15 +3,20 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -73,16 +78,21 @@ final class OperationCommands {
     @Command(
             name = "restart",
             description = {
-                "Restart the local member, or reboot its host",
+                "Restart the local member, with any command in between",
                 "Waits for the restart lock, checks the gates, transfers leadership, restarts"
                         + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
-                        + " --allow-outage. To check in advance, run 'etcd-agentctl gates'."
+                        + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
+                "With -- COMMAND, waits for its turn, stops the member, runs COMMAND on this machine, and starts the member."
+                        + " etcd is also started if COMMAND fails or is interrupted; the exit status is then not 0. COMMAND gets the variables"
+                        + " MEMBER_NAME and MEMBER_HOST. With a list in --host, goes through the hosts, leader last, and ends at the first failure."
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
                 "  etcd-agentctl restart --reason 'new certificates'",
                 "  etcd-agentctl restart --if-required",
+                "  etcd-agentctl restart -- apt-get -y upgrade",
+                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 restart -- ./patch",
                 "  etcd-agentctl restart --hook patch-host --reason 'security updates'",
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
@@ -94,13 +104,33 @@ final class OperationCommands {
         @Mixin
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
+        @Parameters(
+                paramLabel = "-- COMMAND",
+                hideParamSyntax = true,
+                description = "The command to run while etcd is stopped")
+        private List<String> command = new ArrayList<>();
+
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            return new OperationRunner(ctl)
-                    .run(request(OperationKind.RESTART)
-                            .withHook(hook.name())
-                            .withIfRequired(hook.isRestartIfRequired())
-                            .withSettleSeconds(settle.seconds()));
+            OperationRequest request = request(OperationKind.RESTART)
+                    .withHook(hook.name())
+                    .withIfRequired(hook.isRestartIfRequired())
+                    .withSettleSeconds(settle.seconds());
+            // "restart etcd" must not run etcd.
+            if (!command.equals(ctl.trailingArguments())) {
+                throw CommandException.usage(
+                        "Unexpected argument: '" + command.get(0) + "'. A command must follow --.");
+            }
+            if (command.isEmpty()) {
+                if (ctl.hosts().size() > 1) {
+                    throw CommandException.usage("With several hosts, add -- COMMAND, or use rolling-restart.");
+                }
+                return new OperationRunner(ctl).run(request);
+            }
+            if (request.hook() != null || request.ifRequired()) {
+                throw CommandException.usage("--hook, --reboot and --if-required cannot be used with a command.");
+            }
+            return new CommandRestart(ctl, request, command).run();
         }
     }
 
@@ -165,6 +195,11 @@ final class OperationCommands {
         private boolean cluster;
 
         @Override
+        public boolean worksOnAnyMember() {
+            return cluster;
+        }
+
+        @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.DEFRAGMENT);
@@ -226,14 +261,15 @@ final class OperationCommands {
                         + " are missing from that data are lost. Run this on one node only: the one with the"
                         + " latest data. Then join the other nodes, one at a time, with the printed command."
                         + " Their old data is kept.",
-                "Refused while a quorum of voters is running. You must type the names of the members whose data is given up, or pass them with --accept-loss."
-                        + " To restore a backup into a healthy cluster, first stop etcd on the"
-                        + " other hosts.",
+                "Refused while a quorum of voters is running. You must type the names of the members whose data is given up, or pass them with --accept-loss.",
+                "With a list in --host, does all of that with one consent: compares the hosts' data, stops etcd, rebuilds on the best"
+                        + " source, and joins the others. With --backup, this also restores a working cluster. After an interruption, run it again.",
                 "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
                         + " the installed etcd is too old to support this."
             },
             footer = {
                 "  etcd-agentctl rebuild --dry-run",
+                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 rebuild",
                 "  etcd-agentctl rebuild --backup etcd-20261123T030000Z-r41.db"
             })
     static final class RebuildCommand extends ReplacingCommand {
@@ -248,6 +284,12 @@ final class OperationCommands {
                         "Restore this backup instead of using the member's data: a path, or a name from 'etcd-agentctl backup list'")
         private @Nullable String backup;
 
+        @Option(
+                names = "--cluster",
+                paramLabel = "ID",
+                description = "With several hosts: give up this cluster although it was restored from the same backup")
+        private @Nullable String cluster;
+
         @Mixin
         final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
@@ -256,6 +298,12 @@ final class OperationCommands {
                 throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request =
                     request(OperationKind.REBUILD).withBackup(backup).withDryRun(dryRun);
+            if (ctl.hosts().size() > 1) {
+                return new ClusterRebuild(ctl, request, Optional.ofNullable(cluster)).run();
+            }
+            if (cluster != null) {
+                throw CommandException.usage("--cluster needs a list in --host.");
+            }
             OperationRunner runner = new OperationRunner(ctl);
             // The agent refuses every rebuild without consent, and says whom to name.
             return dryRun || request.acceptLoss() != null || !ctl.terminal().interactive()
@@ -266,13 +314,42 @@ final class OperationCommands {
 
     @Command(
             name = "operations",
-            description = "List this node's last 50 operations, latest first",
-            footer = {"  etcd-agentctl operations", "  etcd-agentctl operations -o json"})
+            description = {
+                "List this node's last 50 operations, or show one",
+                "The steps of an operation include the output of its hook, for those who may read it."
+            },
+            footer = {
+                "  etcd-agentctl operations",
+                "  etcd-agentctl operations 20261123-030000-0a1b2c3d",
+                "  etcd-agentctl operations --last-failed"
+            })
     static final class OperationsCommand implements Subcommand {
 
+        @Parameters(arity = "0..1", paramLabel = "ID", description = "The operation to show")
+        private @Nullable String id;
+
+        @Option(names = "--last-failed", description = "Show the latest operation that has failed")
+        private boolean lastFailed;
+
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().operations(), OperationsCommand::format);
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            if (id == null && !lastFailed) {
+                return ctl.print(ctl.agent().operations(), OperationsCommand::format);
+            }
+            OperationView operation = id != null
+                    ? ctl.agent().operation(id)
+                    : findLastFailed(ctl.agent())
+                            .orElseThrow(() -> new CommandException(
+                                    ExitCode.FAILED, Notice.of("None of this node's last operations has failed.")));
+            OperationRunner runner = new OperationRunner(ctl);
+            runner.printResult(runner.follow(operation));
+            return ExitCode.OK;
+        }
+
+        static Optional<OperationView> findLastFailed(AgentClient agent) throws AgentException {
+            return agent.operations().operations().stream()
+                    .filter(operation -> operation.state() == OperationState.FAILED)
+                    .findFirst();
         }
 
         private static List<String> format(OperationsView view) {
@@ -311,7 +388,8 @@ final class OperationCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().cancelOperation(id), OperationRunner::formatResult);
+            return ctl.print(
+                    ctl.agent().cancelOperation(id), operation -> OperationRunner.formatResult(operation, ctl.steps()));
         }
     }
 }

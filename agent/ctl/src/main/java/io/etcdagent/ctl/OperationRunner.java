@@ -5,6 +5,7 @@ import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
@@ -23,6 +24,7 @@ import java.util.Objects;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Starts operations, and prints their progress and their result. */
@@ -31,7 +33,7 @@ final class OperationRunner {
     /** The start timeout of etcd-agent.service. */
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
 
-    private static final Duration RESUBMIT_DELAY = Duration.ofMillis(250);
+    private static final Duration RESUBMIT_DELAY = Duration.ofMillis(500);
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
@@ -90,13 +92,26 @@ final class OperationRunner {
             throws AgentException, CommandException, InterruptedException {
         OperationView operation = submit(request);
         if (operation.state() == OperationState.RUNNING) {
-            operation = follow(operation);
-        } else if (ctl.isJson()) {
-            // The operation finished immediately, so there are no events.
-            terminal.print(ctl.toJsonLine(operation));
+            printTitle(operation);
+            operation = newFollower(operation)
+                    .follow(terminal, interruptNotice(operation), new EventPrinter())
+                    .operation();
+        } else {
+            printIfJson(operation);
         }
+        printResult(operation, request.dryRun() && !prompting, prompting);
+        return operation;
+    }
+
+    /** Prints the result of a finished operation, unless its last event in JSON has. */
+    void printResult(OperationView operation) {
+        printResult(operation, false, false);
+    }
+
+    private void printResult(OperationView operation, boolean withAllGates, boolean prompting) {
         if (!ctl.isJson()) {
-            Notice notice = toNotice(operation);
+            Notice notice = ctl.steps().apply(toNotice(operation));
+            List<GateView> gates = ctl.steps().applyToGates(operation.gates());
             boolean promptFollows =
                     prompting && !GateView.missingConsent(operation.gates()).isEmpty();
             if (operation.state() == OperationState.REFUSED && !promptFollows) {
@@ -104,60 +119,107 @@ final class OperationRunner {
             }
             Color color = color(operation.state());
             terminal.print(
-                    request.dryRun() && !prompting
-                            ? NoticeLayout.formatWithAllGates(notice, color, operation.gates())
-                            : NoticeLayout.format(notice, color, operation.gates()));
+                    withAllGates
+                            ? NoticeLayout.formatWithAllGates(notice, color, gates)
+                            : NoticeLayout.format(notice, color, gates));
         }
-        return operation;
+    }
+
+    /** Returns a request of another kind with those options of the given one that apply to every kind. */
+    static OperationRequest derive(OperationRequest request, OperationKind kind) {
+        List<String> overrides = Stream.ofNullable(request.overrides())
+                .flatMap(List::stream)
+                .filter(GateId.overridableNames(kind)::contains)
+                .toList();
+        return OperationRequest.of(kind)
+                .withReason(request.reason())
+                .withSettleSeconds(request.settleSeconds())
+                .withOverrides(overrides.isEmpty() ? null : overrides);
+    }
+
+    /** Runs an operation without printing anything. */
+    OperationView runQuietly(OperationRequest request) throws AgentException, CommandException, InterruptedException {
+        return awaitQuietly(submit(request));
+    }
+
+    OperationView awaitQuietly(OperationView operation) throws AgentException, CommandException, InterruptedException {
+        return operation.state() == OperationState.RUNNING
+                ? newFollower(operation).follow(event -> {}).operation()
+                : operation;
+    }
+
+    /** Prints the progress of an operation that is a step of a procedure, and returns its final state. */
+    OperationView follow(OperationView operation) throws AgentException, CommandException, InterruptedException {
+        printTitle(operation);
+        return newFollower(operation).follow(new EventPrinter()).operation();
+    }
+
+    /** An operation that has finished immediately has no events to print. */
+    private void printIfJson(OperationView operation) {
+        if (ctl.isJson()) {
+            terminal.print(ctl.toJsonLine(operation));
+        }
     }
 
     /** Submits the request. If the agent is restarting, retries with the same idempotency key. */
-    private OperationView submit(OperationRequest request)
+    OperationView submit(OperationRequest request) throws AgentException, CommandException, InterruptedException {
+        return submit(request, AGENT_RESTART_TIMEOUT, false);
+    }
+
+    /** Also waits for an agent that cannot be reached or is busy, because the step must not be left out. */
+    OperationView submitPatiently(OperationRequest request, Duration timeout)
+            throws AgentException, CommandException, InterruptedException {
+        return submit(request, timeout, true);
+    }
+
+    private OperationView submit(OperationRequest request, Duration timeout, boolean patient)
             throws AgentException, CommandException, InterruptedException {
         String idempotencyKey = UUID.randomUUID().toString();
-        EtcdAgentCtl.AgentCall<OperationView> call = agent -> agent.startOperation(request, idempotencyKey);
-        try {
-            return ctl.request(call);
-        } catch (AgentProblemException e) {
-            if (e.kind() != AgentProblemException.Kind.RESTARTING) {
-                throw e;
-            }
-            terminal.printError(e.problem().detail() + " Waiting for the agent.");
-        }
-        long deadlineNanos = System.nanoTime() + AGENT_RESTART_TIMEOUT.toNanos();
-        while (true) {
-            Thread.sleep(RESUBMIT_DELAY.toMillis());
+        long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        for (boolean first = true; ; first = false) {
             try {
-                return ctl.request(call);
+                return ctl.agent().startOperation(request, idempotencyKey);
             } catch (AgentException e) {
-                if (!isCausedByRestart(e) || System.nanoTime() - deadlineNanos >= 0) {
-                    throw e;
+                if (!isWorthRetrying(e, first && !patient, patient) || System.nanoTime() - deadlineNanos >= 0) {
+                    throw ctl.translate(e);
+                }
+                if (first) {
+                    terminal.printError((e instanceof AgentProblemException problem
+                                    ? problem.problem().detail()
+                                    : e.getMessage() + ".")
+                            + " Waiting for the agent.");
                 }
             }
+            Thread.sleep(RESUBMIT_DELAY.toMillis());
         }
     }
 
-    private static boolean isCausedByRestart(AgentException e) {
+    private static boolean isWorthRetrying(AgentException e, boolean onlyIfRestarting, boolean alsoIfBusy) {
         if (e instanceof AgentProblemException problem) {
-            return problem.kind() == AgentProblemException.Kind.RESTARTING
-                    || problem.kind() == AgentProblemException.Kind.NOT_READY;
+            return switch (problem.kind()) {
+                case RESTARTING -> true;
+                case NOT_READY -> !onlyIfRestarting;
+                case CONFLICT -> alsoIfBusy;
+                default -> false;
+            };
         }
-        return e instanceof AgentUnreachableException;
+        return e instanceof AgentUnreachableException && !onlyIfRestarting;
     }
 
-    private OperationView follow(OperationView operation)
-            throws AgentException, CommandException, InterruptedException {
+    private void printTitle(OperationView operation) {
         if (!ctl.isJson()) {
             terminal.print(formatTitle(operation));
         }
+    }
+
+    private EventFollower<OperationEvent> newFollower(OperationView operation) throws CommandException {
         AgentClient agent = ctl.agent();
-        return new EventFollower<OperationEvent>(
-                        () -> agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT),
-                        event -> event.operation().state() != OperationState.RUNNING,
-                        terminal::printError,
-                        EventFollower.RECONNECT_TIMEOUT)
-                .follow(terminal, interruptNotice(operation), new EventPrinter())
-                .operation();
+        return new EventFollower<>(
+                () -> agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT),
+                event -> event.operation().state() != OperationState.RUNNING,
+                terminal::printError,
+                EventFollower.RECONNECT_TIMEOUT,
+                ctl.steps());
     }
 
     private static Notice interruptNotice(OperationView operation) {
@@ -170,8 +232,9 @@ final class OperationRunner {
     }
 
     /** Formats the result of an operation. */
-    static List<String> formatResult(OperationView operation) {
-        return NoticeLayout.format(toNotice(operation), color(operation.state()), operation.gates());
+    static List<String> formatResult(OperationView operation, RemoteSteps steps) {
+        return NoticeLayout.format(
+                steps.apply(toNotice(operation)), color(operation.state()), steps.applyToGates(operation.gates()));
     }
 
     private static Notice toNotice(OperationView operation) {

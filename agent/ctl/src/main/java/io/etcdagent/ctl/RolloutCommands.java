@@ -7,15 +7,23 @@ import io.etcdagent.ctl.terminal.LiveScreen;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.EventStream;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -29,6 +37,8 @@ import picocli.CommandLine.Parameters;
 
 /** The commands for rollouts, in which the agents restart, upgrade or defragment the members one at a time. */
 final class RolloutCommands {
+
+    private static final int MAX_OUTPUT_LINES = 10;
 
     private RolloutCommands() {}
 
@@ -48,7 +58,7 @@ final class RolloutCommands {
                 "  etcd-agentctl rolling-restart --hook patch-host --reason 'security updates'",
                 "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
             })
-    static final class RollingRestartCommand implements Subcommand {
+    static final class RollingRestartCommand implements ClusterCommand {
 
         @Mixin
         private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
@@ -102,7 +112,7 @@ final class RolloutCommands {
                 "  etcd-agentctl upgrade 3.6.17 --hook install-etcd-archive --dry-run",
                 "  etcd-agentctl upgrade 3.5.16 --hook install-etcd-package"
             })
-    static final class UpgradeCommand implements Subcommand {
+    static final class UpgradeCommand implements ClusterCommand {
 
         @Parameters(paramLabel = "VERSION", description = "The etcd release to run, such as 3.6.17")
         private String version = "";
@@ -177,7 +187,7 @@ final class RolloutCommands {
                 "A rollout is a rolling restart, an upgrade or a defragmentation of all members. These commands work on any node."
             },
             footer = {"  etcd-agentctl rollout", "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'"})
-    static class RolloutCommand implements Subcommand {
+    static class RolloutCommand implements ClusterCommand {
 
         static CommandLine commandLine() {
             return new CommandLine(new RolloutCommand())
@@ -208,7 +218,7 @@ final class RolloutCommands {
                 "The exit status is 0 only if the rollout succeeded."
             },
             footer = "  etcd-agentctl rollout watch")
-    static final class RolloutWatchCommand implements Subcommand {
+    static final class RolloutWatchCommand implements ClusterCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
@@ -220,7 +230,7 @@ final class RolloutCommands {
      * The base class of commands that change a rollout. Sends the rollout ID, so that a newer rollout is never changed
      * by accident.
      */
-    abstract static class RolloutChangeCommand implements Subcommand {
+    abstract static class RolloutChangeCommand implements ClusterCommand {
 
         @Mixin
         private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
@@ -278,7 +288,7 @@ final class RolloutCommands {
             name = "history",
             description = "List the last 10 rollouts, latest first",
             footer = "  etcd-agentctl rollout history")
-    static final class RolloutHistoryCommand implements Subcommand {
+    static final class RolloutHistoryCommand implements ClusterCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
@@ -287,7 +297,7 @@ final class RolloutCommands {
     }
 
     private static ExitCode show(EtcdAgentCtl ctl, RolloutView rollout) {
-        return ctl.print(rollout, view -> RolloutFormatter.format(view, ctl.now()));
+        return ctl.print(rollout, view -> RolloutFormatter.format(view, ctl.now(), true, ctl.steps()));
     }
 
     /**
@@ -315,7 +325,7 @@ final class RolloutCommands {
     private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request, boolean prompting)
             throws AgentException, CommandException {
         RolloutView plan = submit(ctl, request);
-        ctl.print(plan, view -> RolloutFormatter.format(view, ctl.now(), !prompting));
+        ctl.print(plan, view -> RolloutFormatter.format(view, ctl.now(), !prompting, ctl.steps()));
         return plan.gates().stream().allMatch(GateView::passed) ? ExitCode.OK : ExitCode.REFUSED;
     }
 
@@ -358,9 +368,41 @@ final class RolloutCommands {
                             .withNext("To see its result", "etcd-agentctl rollout history"));
         }
         if (!ctl.isJson()) {
-            terminal.print(RolloutFormatter.formatResult(result));
+            printHookOutput(ctl, result);
+            terminal.print(RolloutFormatter.formatResult(result, ctl.steps()));
         }
         return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
+    }
+
+    /** The output of a hook is not in etcd, so only the agent of a failed member has it, and decides who may read it. */
+    private static void printHookOutput(EtcdAgentCtl ctl, RolloutView rollout) throws CommandException {
+        for (RolloutMemberView member : rollout.hook() == null
+                ? List.<RolloutMemberView>of()
+                : rollout.membersInState(RolloutMemberState.FAILED)) {
+            AgentClient agent =
+                    ctl.steps().find(member.name()).orElse(ctl.host()).client();
+            try {
+                Optional<OperationView> operation = agent.operations().operations().stream()
+                        .findFirst()
+                        .filter(latest -> latest.state() == OperationState.FAILED
+                                && latest.memberId().equals(member.id()));
+                if (operation.isPresent()) {
+                    ctl.terminal().print(readOutput(agent, operation.get()));
+                }
+            } catch (AgentException e) {
+                ctl.terminal().printError("Cannot read the output of the hook: " + e.getMessage());
+            }
+        }
+    }
+
+    private static List<String> readOutput(AgentClient agent, OperationView operation) throws AgentException {
+        List<String> lines = new ArrayList<>();
+        try (EventStream<OperationEvent> events = agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT)) {
+            for (Optional<OperationEvent> event = events.next(); event.isPresent(); event = events.next()) {
+                event.map(OperationEvent::output).ifPresent(line -> lines.add("    " + line));
+            }
+        }
+        return lines.subList(Math.max(0, lines.size() - MAX_OUTPUT_LINES), lines.size());
     }
 
     private static RolloutView follow(
@@ -373,7 +415,8 @@ final class RolloutCommands {
                         () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
                         rollout -> rollout.isIdle() || !rollout.id().equals(initialState.id()),
                         statusListener,
-                        EventFollower.RECONNECT_TIMEOUT)
+                        EventFollower.RECONNECT_TIMEOUT,
+                        ctl.steps())
                 .follow(ctl.terminal(), interruptNotice, listener);
     }
 }

@@ -38,11 +38,7 @@ final class RolloutFormatter {
     private RolloutFormatter() {}
 
     /** Formats a rollout or a plan in full. */
-    static List<String> format(RolloutView rollout, Instant now) {
-        return format(rollout, now, true);
-    }
-
-    static List<String> format(RolloutView rollout, Instant now, boolean withPassedGates) {
+    static List<String> format(RolloutView rollout, Instant now, boolean withPassedGates, RemoteSteps remote) {
         List<String> lines = new ArrayList<>(formatSummary(rollout));
         if (rollout.state() != RolloutState.PLANNED) {
             lines.add("  " + formatRequest(rollout));
@@ -57,7 +53,7 @@ final class RolloutFormatter {
                     + " (each member checks them again before it is stopped):");
             lines.addAll(gates);
         }
-        lines.addAll(formatFooter(rollout));
+        lines.addAll(formatFooter(rollout, remote));
         return lines;
     }
 
@@ -196,9 +192,9 @@ final class RolloutFormatter {
     }
 
     /** Formats the result of a watched rollout. */
-    static List<String> formatResult(RolloutView rollout) {
+    static List<String> formatResult(RolloutView rollout, RemoteSteps remote) {
         List<String> lines = new ArrayList<>(formatSummary(rollout));
-        lines.addAll(formatFooter(rollout));
+        lines.addAll(formatFooter(rollout, remote));
         return lines;
     }
 
@@ -320,7 +316,7 @@ final class RolloutFormatter {
     }
 
     /** Formats the notes, the failed gates and suggested steps of failed members, and the next commands. */
-    private static List<String> formatFooter(RolloutView rollout) {
+    private static List<String> formatFooter(RolloutView rollout, RemoteSteps remote) {
         List<String> lines = new ArrayList<>();
         List<NextStep> steps = new ArrayList<>(NoticeLayout.remedySteps(rollout.gates()));
         Notice notice = rollout.notice();
@@ -343,8 +339,15 @@ final class RolloutFormatter {
                         memberSteps.stream().map(NextStep::text).distinct().toList()));
             }
         }
+        if (rollout.hook() != null) {
+            rollout.membersInState(RolloutMemberState.FAILED).stream()
+                    .filter(member -> member.gates().stream().allMatch(GateView::passed))
+                    .forEach(member -> steps.add(new NextStep(
+                                    "To see its steps and the hook's output", "etcd-agentctl operations --last-failed")
+                            .on(member.name())));
+        }
         steps.addAll(nextSteps(rollout));
-        lines.addAll(NoticeLayout.formatNextSteps(steps));
+        lines.addAll(NoticeLayout.formatNextSteps(remote.apply(steps)));
         return lines;
     }
 

@@ -32,7 +32,7 @@ import picocli.CommandLine.Parameters;
             "  etcd-agentctl snapshot /var/backups/etcd.db",
             "  etcd-agentctl snapshot --from etcd-2 --force etcd.db"
         })
-final class SnapshotCommand implements Subcommand {
+final class SnapshotCommand implements ClusterCommand {
 
     @Parameters(paramLabel = "FILE", description = "The file to create")
     private String file = "";

@@ -10,6 +10,11 @@ interface Subcommand {
 
     ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException, InterruptedException;
 
+    /** Returns whether the result is the same on every member, so that the first agent of a list that responds will do. */
+    default boolean worksOnAnyMember() {
+        return false;
+    }
+
     /** Returns a command-specific suggestion to print after the given failure. */
     default Optional<NextStep> nextStep(AgentException failure) {
         return Optional.empty();

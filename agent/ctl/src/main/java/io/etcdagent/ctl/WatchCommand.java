@@ -28,7 +28,7 @@ import picocli.CommandLine.Parameters;
                     + " watches at a time, and one per client certificate."
         },
         footer = {"  etcd-agentctl watch /registry/pods/", "  etcd-agentctl watch / -o json | jq -c .event"})
-final class WatchCommand implements Subcommand {
+final class WatchCommand implements ClusterCommand {
 
     private static final int MAX_VALUE_BYTES_SHOWN = 80;
 

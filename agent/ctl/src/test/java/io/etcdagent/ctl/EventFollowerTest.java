@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -32,7 +33,8 @@ class EventFollowerTest {
                 () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
                 RolloutView::isIdle,
                 statusMessages::add,
-                Duration.ZERO);
+                Duration.ZERO,
+                new RemoteSteps(new AgentHost(Optional.empty(), "", agent), List.of(), ""));
 
         CommandException e = assertThrows(
                 CommandException.class, () -> follower.follow(terminal, Notice.of("Interrupted."), rollout -> {}));

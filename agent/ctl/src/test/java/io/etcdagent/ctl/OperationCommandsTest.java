@@ -18,6 +18,7 @@ import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.Script;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
+import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
@@ -105,6 +106,16 @@ final class OperationCommandsTest extends CtlFixture {
         assertEquals(
                 new CtlResult(0, "No reboot is required.\n", ""),
                 ctl("restart", "--reboot", "--if-required", "--dry-run"));
+    }
+
+    @Test
+    void restart_unusableCommand_stopsNothing() throws IOException {
+        FakeAgent agent = startAgent(ACCEPTED);
+
+        assertEquals(2, assertErrContains("A command must follow --", ctl("restart", "true")));
+        assertEquals(2, assertErrContains("Command not found", ctl("restart", "--", "no-such-program")));
+        assertEquals(2, assertErrContains("cannot be used with a command", ctl("restart", "--reboot", "--", "true")));
+        assertEquals(List.of(), agent.requests());
     }
 
     @Test

@@ -49,20 +49,6 @@ final class RemoteCtlTest extends CtlFixture {
         }
     }
 
-    @Test
-    void host_onTerminal_printsWhereSuggestedCommandsApply() throws Exception {
-        try (FakeTlsAgent agent =
-                new FakeTlsAgent(server, ca.certificateFile(), FakeAgent.json(ResponseFixtures.healthyReport()))) {
-            String address = "127.0.0.1:" + agent.port();
-            setVariables(address);
-            assertEquals("", ctl("health", "--host", address).err(), "scripts get no reminder");
-
-            input = "";
-            assertEquals("", ctl("health").err(), "the variables also apply to the next command");
-            assertTrue(ctl("health", "--host", address).err().contains(address));
-        }
-    }
-
     private void setVariables(String host) {
         environment.put("ETCD_AGENTCTL_HOST", host);
         environment.put("ETCD_AGENTCTL_CERT", client.cert().toString());
@@ -131,6 +117,25 @@ final class RemoteCtlTest extends CtlFixture {
         assertUsageError(
                 "none.pem: no such file",
                 healthCommand("db1", Path.of("none.pem"), client.key(), ca.certificateFile()));
+    }
+
+    @Test
+    void list_commandActsOnOneMember_isRefused() {
+        assertUsageError("must name one host", "recover --yes --host ssh://e1,ssh://e2");
+        assertUsageError("use rolling-restart", "restart --host ssh://e1,ssh://e2");
+        assertUsageError("lists a host twice", "health --host ssh://e1,ssh://e1");
+    }
+
+    @Test
+    void list_firstAgentIsDown_usesNext() throws Exception {
+        try (FakeTlsAgent agent =
+                new FakeTlsAgent(server, ca.certificateFile(), FakeAgent.json(ResponseFixtures.healthyReport()))) {
+            setVariables("127.0.0.1:1,127.0.0.1:" + agent.port());
+
+            assertEquals(5, assertOutContains("Cannot reach the agent at 127.0.0.1:1", ctl("health")));
+            assertErrContains("Trying the next host", ctl("lock"));
+            assertEquals(2, agent.clients().size());
+        }
     }
 
     @Test

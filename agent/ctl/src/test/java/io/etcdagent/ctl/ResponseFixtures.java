@@ -91,7 +91,8 @@ final class ResponseFixtures {
                 null,
                 notice,
                 null,
-                false);
+                false,
+                null);
     }
 
     static OperationView successfulDryRun(@Nullable String targetCluster, boolean skipped) {
@@ -111,7 +112,8 @@ final class ResponseFixtures {
                 null,
                 null,
                 targetCluster,
-                skipped);
+                skipped,
+                null);
     }
 
     static OperationEvent event(long sequence, OperationKind kind, OperationState state, Phase phase, String message) {

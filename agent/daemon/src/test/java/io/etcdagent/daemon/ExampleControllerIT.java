@@ -24,6 +24,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
@@ -118,16 +119,25 @@ final class ExampleControllerIT {
     }
 
     private static ProcessResult runJavaExample(TestAgent agent) throws Exception {
+        return runJavaExample(
+                "RestartIfHealthy.java",
+                ".*/(jnr-|jffi-|asm-|gson-)[^/]*",
+                agent.socket().toString(),
+                "a test");
+    }
+
+    private static ProcessResult runJavaExample(String file, String libraryPattern, String first, String second)
+            throws Exception {
         String libraries = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
-                .filter(entry -> entry.matches(".*/(jnr-|jffi-|asm-|gson-)[^/]*"))
+                .filter(entry -> entry.matches(libraryPattern))
                 .collect(Collectors.joining(File.pathSeparator));
         Process program = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-cp",
                         libraries,
-                        PROGRAM.resolveSibling("RestartIfHealthy.java").toString(),
-                        agent.socket().toString(),
-                        "a test")
+                        PROGRAM.resolveSibling(file).toString(),
+                        first,
+                        second)
                 .redirectOutput(directory.resolve("java.out").toFile())
                 .redirectError(directory.resolve("java.err").toFile())
                 .start();
@@ -152,6 +162,25 @@ final class ExampleControllerIT {
 
         assertEquals(1, skipped.status(), skipped.toString());
         assertTrue(skipped.err().contains("Nothing was restarted"), skipped.err());
+    }
+
+    @Test
+    void clientExample_restartsAllMembersOncePerKey() throws Exception {
+        String libraries = ".*(/protocol/target/.*|/(etcd-agent-protocol|avaje-json|jspecify|httpcore5)[^/]*)";
+        String socket = second.get(0).socket().toString();
+        second.awaitHealthy();
+        List<Long> initialPids = pids(second);
+
+        ProcessResult result = runJavaExample("RollingRestart.java", libraries, socket, "change-1");
+        List<Long> restartedPids = pids(second);
+
+        assertEquals(0, result.status(), result.toString());
+        assertTrue(Collections.disjoint(initialPids, restartedPids));
+        assertEquals(
+                0,
+                runJavaExample("RollingRestart.java", libraries, socket, "change-1")
+                        .status());
+        assertEquals(restartedPids, pids(second));
     }
 
     @Test

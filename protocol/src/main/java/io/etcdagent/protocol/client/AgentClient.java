@@ -20,7 +20,6 @@ import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.RolloutChangeRequest;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutsView;
@@ -50,7 +49,7 @@ public final class AgentClient {
     /** An unavailable node responds with this status and a complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
 
-    /** Added to the timeout of a diagnosis and of an upgrade request, for which agents read their member's WAL. */
+    /** Added to the timeout of a diagnosis and of a rollout with a hook, for which every agent checks its host. */
     private static final Duration WAL_READ_TIMEOUT = Duration.ofMinutes(1);
 
     private static final byte[] NO_BODY = {};
@@ -155,15 +154,18 @@ public final class AgentClient {
      * @param idempotencyKey a caller-chosen key, to be reused for retries
      */
     public RolloutView startRollout(RolloutRequest request, String idempotencyKey) throws AgentException {
-        AgentClient client = request.kind() == RolloutKind.UPGRADE
-                ? new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT))
-                : this;
+        AgentClient client = request.hook() != null ? new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT)) : this;
         return client.post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
     }
 
     /** Returns the active or most recent rollout, or throws {@link AgentProblemException} if there is none. */
     public RolloutView rollout() throws AgentException {
         return get(Routes.ROLLOUT, RolloutView.class);
+    }
+
+    /** Returns one of the last ten rollouts. */
+    public RolloutView rollout(String id) throws AgentException {
+        return get(Routes.rollout(id), RolloutView.class);
     }
 
     /** Returns the last ten rollouts. */

@@ -27,12 +27,27 @@ public final class AgentUnreachableException extends AgentException {
         HOST_UNREACHABLE("host unreachable"),
         TLS_HANDSHAKE_FAILED("TLS 1.3 handshake failed"),
         SERVER_CERTIFICATE_UNTRUSTED("server certificate verification failed"),
-        CLIENT_CERTIFICATE_REJECTED("client certificate rejected");
+        CLIENT_CERTIFICATE_REJECTED("client certificate rejected"),
+        SSH_FAILED("ssh failed"),
+        SSH_REJECTED("the login or the command failed");
 
         private final String description;
 
         Reason(String description) {
             this.description = description;
+        }
+
+        /** Returns whether the steps of {@link AgentUnreachableException#notice} are for the agent's host instead of the caller's. */
+        public boolean isOnAgentHost() {
+            return switch (this) {
+                case SOCKET_MISSING, SOCKET_REFUSED, PERMISSION_DENIED, BUSY, TIMED_OUT, CONNECTION_LOST -> true;
+                default -> false;
+            };
+        }
+
+        /** Returns whether nothing shows that the host is up. */
+        public boolean mayMeanHostIsDown() {
+            return this == SSH_FAILED || this == TIMED_OUT || this == UNKNOWN_HOST || this == HOST_UNREACHABLE;
         }
     }
 
@@ -66,6 +81,9 @@ public final class AgentUnreachableException extends AgentException {
             case CONNECTION_LOST ->
                 notice.withDetail("Either the agent exited, or it disconnected this client after a 60 s write timeout.")
                         .withNext(CHECK_STATUS);
+            case SSH_FAILED -> notice;
+            case SSH_REJECTED ->
+                notice.withDetail("The host must accept your SSH login, and have etcd-agent 0.3.0 or later.");
             case UNKNOWN_HOST -> notice.withNext("To check the host name", "getent hosts NAME");
             case NOT_LISTENING ->
                 notice.withDetail("The agent must be running with ETCD_AGENT_LISTEN set in /etc/default/etcd-agent.")

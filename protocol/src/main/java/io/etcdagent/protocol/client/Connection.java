@@ -1,5 +1,6 @@
 package io.etcdagent.protocol.client;
 
+import java.io.Closeable;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -14,10 +15,10 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A Unix socket or TCP connection that a timer thread closes at its deadline.
+ * A socket, or the pipes of a process, that a timer thread closes at its deadline.
  *
  * <p>The deadline bounds every blocking call, including connect and the TLS handshake, even if the peer sends data
- * slowly. Only one thread may perform I/O. Interrupting that thread aborts a blocked call, and any thread may close the
+ * slowly. Only one thread may perform I/O. Interrupting that thread aborts a blocked call on a socket, and any thread may close the
  * connection.
  */
 final class Connection implements AutoCloseable {
@@ -25,7 +26,7 @@ final class Connection implements AutoCloseable {
     /** A timeout of 100 years, which is effectively infinite. */
     static final Duration NO_TIMEOUT = Duration.ofDays(36_500);
 
-    private final SocketChannel channel;
+    private final Closeable resource;
     private InputStream in;
     private OutputStream out;
 
@@ -33,14 +34,15 @@ final class Connection implements AutoCloseable {
     private long deadline;
 
     private boolean timedOut;
+    private boolean closed;
 
     /** The time at which the timer thread next checks the deadline. */
     private long nextWakeUp;
 
-    private Connection(SocketChannel channel, Duration timeout) {
-        this.channel = channel;
-        this.in = Channels.newInputStream(channel);
-        this.out = Channels.newOutputStream(channel);
+    private Connection(Closeable resource, InputStream in, OutputStream out, Duration timeout) {
+        this.resource = resource;
+        this.in = in;
+        this.out = out;
         this.deadline = System.nanoTime() + timeout.toNanos();
         this.nextWakeUp = deadline;
     }
@@ -53,13 +55,11 @@ final class Connection implements AutoCloseable {
      */
     static Connection open(SocketAddress address, Duration timeout) throws IOException {
         boolean local = address instanceof UnixDomainSocketAddress;
+        SocketChannel channel = local ? SocketChannel.open(StandardProtocolFamily.UNIX) : SocketChannel.open();
         Connection connection =
-                new Connection(local ? SocketChannel.open(StandardProtocolFamily.UNIX) : SocketChannel.open(), timeout);
-        Thread timer = new Thread(connection::closeAtDeadline, "agent-connection-timer");
-        timer.setDaemon(true);
-        timer.start();
+                of(channel, Channels.newInputStream(channel), Channels.newOutputStream(channel), timeout);
         try {
-            connection.channel.connect(address);
+            channel.connect(address);
             return connection;
         } catch (IOException e) {
             connection.close();
@@ -67,16 +67,25 @@ final class Connection implements AutoCloseable {
         }
     }
 
+    /** Starts the deadline of a pair of streams. Closing the resource must end any call that is blocked on them. */
+    static Connection of(Closeable resource, InputStream in, OutputStream out, Duration timeout) {
+        Connection connection = new Connection(resource, in, out, timeout);
+        Thread timer = new Thread(connection::closeAtDeadline, "agent-connection-timer");
+        timer.setDaemon(true);
+        timer.start();
+        return connection;
+    }
+
     private synchronized void closeAtDeadline() {
         try {
-            while (channel.isOpen() && deadline - System.nanoTime() > 0) {
+            while (!closed && deadline - System.nanoTime() > 0) {
                 nextWakeUp = deadline;
                 TimeUnit.NANOSECONDS.timedWait(this, deadline - System.nanoTime());
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        timedOut = channel.isOpen();
+        timedOut = !closed;
         close();
     }
 
@@ -95,7 +104,7 @@ final class Connection implements AutoCloseable {
 
     /** Returns the underlying plain socket. */
     Socket socket() {
-        return channel.socket();
+        return ((SocketChannel) resource).socket();
     }
 
     /** Routes all further I/O through the given TLS socket. */
@@ -115,8 +124,9 @@ final class Connection implements AutoCloseable {
     /** Closes the connection, which aborts any blocked call. */
     @Override
     public synchronized void close() {
+        closed = true;
         try {
-            channel.close();
+            resource.close();
         } catch (IOException ignored) {
             // The response has already been read, or its failure has been reported.
         } finally {

@@ -4,7 +4,7 @@ import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.time.Duration;
 
 /** Opens connections to an agent. */
-public abstract sealed class Transport permits UnixSocketTransport, TlsTransport {
+public abstract sealed class Transport permits UnixSocketTransport, TlsTransport, SshTransport {
 
     /** Returns the agent's address for error messages, such as the socket path. */
     public abstract String name();

@@ -2,7 +2,7 @@
  * A blocking HTTP client for the agent API.
  *
  * <p>The entry point is {@link AgentClient}. For each call, a {@link Transport} opens a {@link Connection} over a Unix
- * socket or TLS, and an {@link Exchange} sends the request and parses the response with Apache HttpCore.
+ * socket, TLS or SSH, and an {@link Exchange} sends the request and parses the response with Apache HttpCore.
  */
 @NullMarked
 package io.etcdagent.protocol.client;

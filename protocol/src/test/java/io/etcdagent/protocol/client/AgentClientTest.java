@@ -110,7 +110,8 @@ class AgentClientTest {
                 null,
                 null,
                 null,
-                false);
+                false,
+                null);
     }
 
     @Test

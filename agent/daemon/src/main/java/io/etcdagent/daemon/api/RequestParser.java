@@ -63,16 +63,17 @@ final class RequestParser {
                 "\"keepRevisions\" is only valid for clear-alarm and must not be negative.");
         boolean isJoin = operation.kind() == OperationKind.JOIN;
         require(
-                operation.kind() == OperationKind.REBUILD || operation.backup() == null,
-                "\"backup\" is only valid for rebuild.");
+                operation.kind() == OperationKind.REBUILD || operation.stopsForRebuild() || operation.backup() == null,
+                "\"backup\" is only valid for rebuild, and for the stop before one.");
         require(isJoin || operation.cluster() == null, "\"cluster\" is only valid for join.");
         checkAcceptLoss(operation.acceptLoss());
         require(
                 operation.acceptLoss() == null
+                        || operation.stopsForRebuild()
                         || isJoin
                         || operation.kind() == OperationKind.RECOVER
                         || operation.kind() == OperationKind.REBUILD,
-                "\"acceptLoss\" is only valid for recover, join and rebuild.");
+                "\"acceptLoss\" is only valid for recover, join, rebuild and stop.");
         String endpoint = operation.endpoint();
         require(isJoin == (endpoint != null), "\"endpoint\" is required for join, and only valid for join.");
         require(

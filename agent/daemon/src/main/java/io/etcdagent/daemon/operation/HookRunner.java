@@ -40,8 +40,13 @@ public record HookRunner(Hooks hooks, Duration timeout) {
             hooks.setTargetVersion(Optional.ofNullable(run.request().targetVersion()));
             // The hook keeps running if the agent exits, because it may be upgrading the agent.
             Hooks.RunningHook hook = hooks.start(name);
-            Optional<Hooks.HookResult> result = awaitResult(run, hook);
+            OutputForwarder output = new OutputForwarder(run, hook);
+            Optional<Hooks.HookResult> result = awaitResult(run, hook, output);
             hook.stop(STOP_TIMEOUT);
+            if (result.filter(Hooks.HookResult::succeeded).isEmpty()) {
+                // The last lines, which have the error, can reach the journal after the exit.
+                output.forwardNewLines();
+            }
             if (result.isEmpty()) {
                 return Optional.of(timeoutMessage(name));
             }
@@ -53,9 +58,8 @@ public record HookRunner(Hooks hooks, Duration timeout) {
         }
     }
 
-    private Optional<Hooks.HookResult> awaitResult(OperationRun run, Hooks.RunningHook hook)
+    private Optional<Hooks.HookResult> awaitResult(OperationRun run, Hooks.RunningHook hook, OutputForwarder output)
             throws InterruptedException {
-        OutputForwarder output = new OutputForwarder(run, hook);
         return run.poller(MAX_POLL_INTERVAL)
                 .withBackoffFrom(INITIAL_POLL_INTERVAL)
                 .pollUntilPresent(run.time().after(timeout), () -> {

@@ -10,6 +10,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -53,6 +54,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     private Deadline nextWaitingReport;
 
     private @Nullable String targetCluster;
+    private @Nullable SourceView source;
 
     /**
      * Publishes the first event of a new operation.
@@ -81,7 +83,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 null,
                 null,
                 null,
-                false);
+                false,
+                null);
         publish();
     }
 
@@ -147,6 +150,11 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         targetCluster = cluster.hex();
     }
 
+    /** Sets the source of a rebuild. The value is published with the next event. */
+    public synchronized void setSource(SourceView newSource) {
+        source = newSource;
+    }
+
     public void enterPhase(Phase phase, String message) {
         updateProgress(phase, message, List.of());
     }
@@ -157,8 +165,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     }
 
     /** Publishes a line of output. The line is not added to the view, which observers and etcd's clients can read. */
-    synchronized void reportOutput(String source, String line) {
-        String output = source + ": " + line;
+    synchronized void reportOutput(String program, String line) {
+        String output = program + ": " + line;
         log.info("{} {}, {}", view.kind().wireName(), view.id(), output);
         publish(output);
     }
@@ -210,7 +218,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 status.space(),
                 running ? null : status.notice(),
                 targetCluster,
-                status.skipped());
+                status.skipped(),
+                source);
         publish();
     }
 

@@ -212,7 +212,8 @@ public final class Operations implements AutoCloseable {
         if (closed) {
             throw new RequestRefusedException(Reason.NOT_READY, "The agent is shutting down.");
         }
-        OperationKind kind = request.kind();
+        // A part of a rebuild is accepted wherever the rebuild is, such as on a host without a member.
+        OperationKind kind = request.stopsForRebuild() ? OperationKind.REBUILD : request.kind();
         String copy = localEtcd.identity().describeCopy().orElse(null);
         if (copy != null && kind != OperationKind.JOIN && kind != OperationKind.REBUILD) {
             throw new RequestRefusedException(

@@ -151,7 +151,8 @@ public final class Samples {
                 null,
                 null,
                 null,
-                false);
+                false,
+                null);
     }
 
     /** Returns a disruption record for member node2. */

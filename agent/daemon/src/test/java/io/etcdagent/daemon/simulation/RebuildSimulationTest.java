@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
@@ -330,6 +331,54 @@ class RebuildSimulationTest {
     @Test
     void resume_lossHasGrown_changesNothing() {
         Scheduler.runMany(1, RebuildSimulationTest::growingLossScenario);
+    }
+
+    /** What etcd-agentctl requests to restore a working cluster, with an agent that crashes during each stop. */
+    static void stopsForRebuildScenario(Scheduler scheduler) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, 3, 5);
+        List<String> names = fixture.hosts.stream().map(SimulatedHost::name).toList();
+        OperationRequest stop =
+                OperationRequest.of(OperationKind.STOP).withAcceptLoss(names).withBackup("verified.db");
+        SimulatedHost source = fixture.hosts.get(0);
+        List<SimulatedHost> others = fixture.hosts.subList(1, names.size());
+        for (OperationRequest incomplete :
+                List.of(stop.withBackup(null), stop.withAcceptLoss(names.subList(1, names.size())))) {
+            fixture.submit(others.get(0), incomplete);
+            fixture.awaitIdle(others.get(0));
+            assertEquals(
+                    OperationState.REFUSED, fixture.lastOperation(others.get(0)).state());
+        }
+
+        for (SimulatedHost host : others) {
+            fixture.submit(host, stop);
+            fixture.runBriefly();
+            host.crash(Duration.ofSeconds(5));
+            fixture.settle();
+            fixture.submit(host, stop);
+            fixture.settle();
+        }
+        scheduler.sleep(Duration.ofMinutes(7), "outlast the rescue timer");
+        others.forEach(
+                host -> assertEquals(EtcdNode.Phase.DOWN, fixture.node(host).phase(), host.name()));
+
+        fixture.submit(source, Outage.request(fixture.hosts));
+        fixture.awaitIdle(source);
+        for (SimulatedHost host : others) {
+            fixture.submit(
+                    host,
+                    OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint("http://host1:2379")
+                            .withAcceptLoss(names));
+            fixture.await(
+                    host.name() + " has joined",
+                    () -> host.isIdle() && fixture.node(host).hasQuorum());
+        }
+        assertEquals(1, fixture.etcd.servingClusters().size());
+    }
+
+    @Test
+    void stopForRebuild_needsConsentAndBackupAndSurvivesCrash() {
+        Scheduler.runMany(2, RebuildSimulationTest::stopsForRebuildScenario);
     }
 
     static void absentVotersScenario(Scheduler scheduler) throws Exception {

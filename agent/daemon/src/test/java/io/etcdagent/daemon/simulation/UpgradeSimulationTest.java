@@ -288,6 +288,12 @@ class UpgradeSimulationTest {
                 host.hooks().setBehavior(Behavior.MISSING);
                 assertEquals(List.of(GateId.HOOK_RUNNABLE.wireName()), cluster.failedGates(NEW));
                 assertThrows(ApiException.class, () -> cluster.start(NEW, false));
+                RolloutRequest restart = RolloutRequest.of(RolloutKind.RESTART).withHook(SimulatedHooks.INSTALL);
+                assertThrows(
+                        ApiException.class,
+                        () -> cluster.hosts
+                                .get(0)
+                                .call(api -> api.rollouts().startRollout(restart, Optional.empty(), OPERATOR)));
                 host.hooks().setBehavior(Behavior.INSTALLS_TARGET);
             }
             assertEquals(List.of(), cluster.failedGates(NEW));

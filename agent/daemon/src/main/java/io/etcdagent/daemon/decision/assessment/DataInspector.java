@@ -74,7 +74,7 @@ public record DataInspector(
                 new UniqueWrites.Target(
                         target,
                         listsHost,
-                        foreign ? readRecord(target) : Optional.empty(),
+                        foreign ? tryReadRecord(target) : Optional.empty(),
                         reachedIndex,
                         foreign ? readRevision(target) : OptionalLong.empty()));
     }
@@ -89,18 +89,22 @@ public record DataInspector(
         }
     }
 
-    private Optional<RebuildRecord> readRecord(ClusterView target) {
-        String clusterId = target.members().orElseThrow().clusterId().hex();
-
+    private Optional<RebuildRecord> tryReadRecord(ClusterView target) {
         try {
-            return connections
-                    .get(target.servingEndpoints().get(0))
-                    .get(keys.rebuild(), CALL_TIMEOUT)
-                    .flatMap(RebuildRecord.FORMAT::tryRead)
-                    .filter(record -> record.clusterId().equals(clusterId));
+            return readRecord(target);
         } catch (EtcdException e) {
             log.warn("Cannot read {}: {}", keys.rebuild(), e.getMessage());
             return Optional.empty();
         }
+    }
+
+    /** Returns the record of the rebuild that has created a cluster, which must have a quorum. */
+    public Optional<RebuildRecord> readRecord(ClusterView target) throws EtcdException {
+        String clusterId = target.members().orElseThrow().clusterId().hex();
+        return connections
+                .get(target.servingEndpoints().get(0))
+                .get(keys.rebuild(), CALL_TIMEOUT)
+                .flatMap(RebuildRecord.FORMAT::tryRead)
+                .filter(record -> record.clusterId().equals(clusterId));
     }
 }

@@ -33,6 +33,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** The gates for creating a new cluster from the data on this node. */
 public final class RebuildGates {
@@ -72,7 +73,7 @@ public final class RebuildGates {
             return lag.entries() + unappliedWrites();
         }
 
-        private long unappliedWrites() {
+        public long unappliedWrites() {
             return wal instanceof WalState.Backlog backlog ? backlog.committed() : 0;
         }
 
@@ -231,6 +232,39 @@ public final class RebuildGates {
         }
         return pass((cluster.quorum() == Quorum.LOST ? "The cluster has no quorum" : "This host reaches no quorum")
                 + " (other voters: " + runningPeers + " running, " + quorum + " required).");
+    }
+
+    /**
+     * Evaluates the gates of a stop for a rebuild on another host. A member that is not serving gives up only its own
+     * data. One that may be serving gives up the quorum, and with it the data of all members.
+     */
+    public static List<GateView> checkStop(HealthObservation observation, String localName, OperationRequest request) {
+        ClusterView cluster = observation.cluster();
+        boolean down = observation
+                .unit()
+                .filter(unit -> unit.isDown() || unit.isInRestartLoop())
+                .isPresent();
+        if (down
+                || (cluster.quorum() != Quorum.SERVING
+                        && cluster.clusterMismatch().isEmpty()
+                        && !mayServe(cluster, cluster.localMember()))) {
+            return List.of(
+                    GateView.pass(GateId.NO_QUORUM, "No quorum depends on this member."),
+                    LossGate.check(List.of(localName), "The rebuild replaces this member's data.", request));
+        }
+        if (request.backup() == null) {
+            return List.of(GateView.fail(GateId.NO_QUORUM, "This member may be serving clients.")
+                    .withRemedy("A working cluster is given up only to restore a backup."));
+        }
+        List<String> members = Stream.concat(
+                        Stream.of(localName),
+                        cluster.observations().stream()
+                                .map(MemberObservation::member)
+                                .filter(Member::isStarted)
+                                .map(Member::name))
+                .toList();
+        return List.of(
+                LossGate.check(members, "The cluster loses its quorum, and all writes since the backup.", request));
     }
 
     private static GateResult dataSource(DataSource source) {

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationSpec;
+import io.etcdagent.daemon.operation.RebuildStopOperation;
 import io.etcdagent.daemon.operation.RestartOperation;
 import io.etcdagent.daemon.operation.StartOperation;
 import io.etcdagent.daemon.operation.StopOperation;
@@ -35,7 +36,10 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
     public OperationSpec specOf(OperationKind kind) {
         return switch (kind) {
             case RESTART -> onMember(run -> new RestartOperation(run, services));
-            case STOP -> onMember(run -> new StopOperation(run, services));
+            case STOP ->
+                onMember(run -> run.request().stopsForRebuild()
+                        ? new RebuildStopOperation(run, services)
+                        : new StopOperation(run, services));
             case START -> onMember(run -> new StartOperation(run, services));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
             case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));

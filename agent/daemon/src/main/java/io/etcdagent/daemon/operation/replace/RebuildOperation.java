@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RebuildGates;
 import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
+import io.etcdagent.daemon.decision.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -13,9 +15,12 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -36,11 +41,13 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -78,6 +85,7 @@ public final class RebuildOperation extends ResumableOperation {
     private final RebuildCheck check;
     private final RestoredData restoredData;
     private final OtherClusterDetector otherClusters;
+    private final DataInspector inspector;
 
     /** The backup to restore, or empty to use the local member's data. A resumed rebuild reads its manifest instead. */
     private final Optional<String> backup = Optional.ofNullable(run.request().backup());
@@ -93,6 +101,7 @@ public final class RebuildOperation extends ResumableOperation {
         this.check = new RebuildCheck(services, replacement);
         this.restoredData = replacement.restoredData();
         this.otherClusters = replacement.otherClusters();
+        this.inspector = replacement.inspector();
     }
 
     @Override
@@ -456,13 +465,46 @@ public final class RebuildOperation extends ResumableOperation {
         }
     }
 
+    private SourceView describeSource(RebuildContext context) throws EtcdException {
+        ClusterView cluster = context.observation().cluster();
+        Optional<RebuildRecord> record =
+                cluster.localMember().filter(cluster.servingVoters()::contains).isPresent()
+                        ? inspector.readRecord(cluster)
+                        : Optional.empty();
+        return new SourceView(
+                context.source().revision(),
+                context.unappliedWrites(),
+                cluster.localMember().stream()
+                        .flatMap(member -> member.clientUrls().stream())
+                        .sorted(Comparator.comparing(url -> EtcdSettings.isLoopbackOrWildcard(List.of(url))))
+                        .map(URI::toString)
+                        .toList(),
+                record.map(RebuildRecord::revision).orElse(null));
+    }
+
     private OperationResult reportPlan() throws InterruptedException {
         OperationEvents events = run.events();
         enterDryRun();
         checkBackup();
+        if (backup.isEmpty()
+                && observer.observe().unit().filter(UnitState::isDown).isPresent()
+                && restoredData.source(backup).isReadable()) {
+            checkIntegrity();
+        }
         RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
         evidence.context().peers().forEach(peer -> events.reportProgress(peer.describe()));
+        try {
+            events.setSource(describeSource(evidence.context()));
+        } catch (EtcdException e) {
+            // Without it, a client does not take this cluster for one that has yet to be rebuilt.
+            events.reportProgress("cannot read " + services.keys().rebuild() + ": " + e.getMessage());
+        }
         List<GateView> gates = checkGates(evidence);
+        if (Gate.containsOnly(GateId.NO_QUORUM, Gate.failed(gates))) {
+            // A client that is going to stop the other members asks for its one consent before that.
+            gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request())
+                    .withCause(GateId.NO_QUORUM));
+        }
         if (Gate.failed(gates).isEmpty() || !GateView.missingConsent(gates).isEmpty()) {
             events.enterPhase(Phase.STOP, "would stop etcd and restore the data; " + describeLoss(evidence));
             try {

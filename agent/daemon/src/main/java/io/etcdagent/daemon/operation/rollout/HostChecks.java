@@ -31,6 +31,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -47,7 +48,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Coordinates the checks that each agent runs on its own host before an upgrade. The planning agent writes a request to
+ * Coordinates the checks that each agent runs on its own host before a rollout with a hook. The planning agent writes a request to
  * etcd, and each other agent writes its result.
  *
  * <p>Requests and results are authenticated with the cluster key, because a result contains advice that operators
@@ -59,11 +60,11 @@ public final class HostChecks {
     @Json
     public record SignedValue(String json, String mac) {}
 
-    /** A request to check whether each host is ready for an upgrade. */
+    /** A request to check each host's hook and, if there is a target version, whether it is ready for that upgrade. */
     @Json
     public record CheckRequest(
             String id,
-            String targetVersion,
+            @Nullable String targetVersion,
             String hook,
             @Nullable List<String> overrides) {}
 
@@ -140,11 +141,12 @@ public final class HostChecks {
      */
     List<GateView> checkAll(
             List<RolloutMemberView> members,
-            EtcdVersion target,
+            Optional<EtcdVersion> target,
             String hook,
             @Nullable List<String> overrides,
             ClusterView cluster) {
-        CheckRequest request = new CheckRequest(time.randomUuid().toString(), target.toString(), hook, overrides);
+        CheckRequest request = new CheckRequest(
+                time.randomUuid().toString(), target.map(EtcdVersion::toString).orElse(null), hook, overrides);
         handledRequests.add(request.id());
         Map<String, List<GateView>> results = new HashMap<>();
         try {
@@ -155,14 +157,29 @@ public final class HostChecks {
             cluster.localId()
                     .filter(id ->
                             members.stream().anyMatch(member -> member.id().equals(id.hex())))
-                    .ifPresent(id -> results.put(id.hex(), upgradeCheck.check(target, cluster)));
+                    .ifPresent(id -> results.put(
+                            id.hex(),
+                            target.map(version -> upgradeCheck.check(version, cluster))
+                                    .orElse(List.of())));
             Poller.of(time, POLL_INTERVAL).await(deadline, () -> collectResults(request, members, key, results));
         } catch (UnusableKeyException | EtcdException e) {
             return List.of(GateView.fail(GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts: " + e.getMessage()));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        return merge(members, results);
+        List<GateView> findings = merge(members, results);
+        return findings.isEmpty()
+                ? List.of(GateView.pass(
+                        GateId.ALL_HOSTS_CHECKED,
+                        target.isPresent()
+                                ? "The hook, settings and data of every host are ready for the upgrade."
+                                : "The hook can run on "
+                                        + members.stream()
+                                                .map(member -> NextStep.sanitizeName(member.name()))
+                                                .sorted()
+                                                .collect(Collectors.joining(", "))
+                                        + "."))
+                : findings;
     }
 
     /** Adds the new results, and returns whether all members have responded. */
@@ -183,7 +200,7 @@ public final class HostChecks {
                         GateId.ALL_HOSTS_CHECKED,
                         "The agent did not respond within " + RESULT_TIMEOUT.toSeconds() + " s.")
                 .withRemedy(
-                        "Make sure that all agents run the same version and that no other upgrade check is in progress, then retry.");
+                        "Make sure that all agents run the same version and that no other check is in progress, then retry.");
         Map<GateView, List<String>> namesByFinding = new LinkedHashMap<>();
         for (RolloutMemberView member : members) {
             for (GateView finding : results.getOrDefault(member.id(), List.of(noResult))) {
@@ -192,12 +209,10 @@ public final class HostChecks {
                         .add(NextStep.sanitizeName(member.name()));
             }
         }
-        if (namesByFinding.isEmpty()) {
-            return List.of(GateView.pass(
-                    GateId.ALL_HOSTS_CHECKED, "The hook, settings and data of every host are ready for the upgrade."));
-        }
         return namesByFinding.entrySet().stream()
-                .sorted(Comparator.comparing(entry -> entry.getKey().name()))
+                .sorted(Comparator.comparing((Map.Entry<GateView, List<String>> entry) ->
+                                entry.getKey().name())
+                        .thenComparing(entry -> Collections.min(entry.getValue())))
                 .map(entry -> withMemberNames(entry.getKey(), entry.getValue()))
                 .toList();
     }
@@ -249,10 +264,13 @@ public final class HostChecks {
     private List<GateView> checkLocalHost(CheckRequest request) {
         List<GateView> gates = new ArrayList<>();
         gates.add(RolloutPlanner.checkHookRunnable(hooks, request.hook()));
-        gates.add(PreflightGate.checkRestart(
-                localEtcd.runPreflight(), GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()))));
-        gates.addAll(upgradeCheck.check(
-                EtcdVersion.parse(request.targetVersion()).orElseThrow(), observer.observeCluster()));
+        String targetVersion = request.targetVersion();
+        if (targetVersion != null) {
+            gates.add(PreflightGate.checkRestart(
+                    localEtcd.runPreflight(),
+                    GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()))));
+            gates.addAll(upgradeCheck.check(EtcdVersion.parse(targetVersion).orElseThrow(), observer.observeCluster()));
+        }
         return Gate.failed(gates).stream().limit(MAX_FINDINGS).toList();
     }
 

@@ -361,16 +361,33 @@ public final class RolloutPlanner {
         gates.add(checkHookRunnable(hooks, hook));
         GateView clusterKey = checkClusterKey(members, agentsPresent, deadline);
         gates.add(clusterKey);
-        plan.targetVersion().ifPresent(target -> {
-            gates.add(UpgradePath.check(target, cluster));
-            gates.addAll(
-                    clusterKey.passed()
-                            ? hostChecks.checkAll(members, target, hook, overrides, cluster)
-                            : List.of(GateView.fail(
-                                            GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
-                                    .withCause(GateId.CLUSTER_KEY)));
-        });
+        Optional<EtcdVersion> target = plan.targetVersion();
+        target.ifPresent(version -> gates.add(UpgradePath.check(version, cluster)));
+        gates.addAll(
+                clusterKey.passed()
+                        ? hostChecks.checkAll(
+                                target.isPresent() ? members : withoutOldAgents(members),
+                                target,
+                                hook,
+                                overrides,
+                                cluster)
+                        : List.of(GateView.fail(
+                                        GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
+                                .withCause(GateId.CLUSTER_KEY)));
         return gates;
+    }
+
+    /** An agent before 0.3.0, which registers no settings, answers only for an upgrade. It checks its hook when its turn comes. */
+    private List<RolloutMemberView> withoutOldAgents(List<RolloutMemberView> members) {
+        try {
+            Set<String> old = registry.agents().stream()
+                    .filter(agent -> agent.settings() == null)
+                    .map(AgentView::memberId)
+                    .collect(Collectors.toSet());
+            return members.stream().filter(member -> !old.contains(member.id())).toList();
+        } catch (CoordinationException e) {
+            return members;
+        }
     }
 
     private static GateView checkMembersHealthy(ClusterView cluster) {
@@ -460,10 +477,7 @@ public final class RolloutPlanner {
                 .toList();
     }
 
-    /**
-     * Checks the hook on this node only. If the hook is missing on another node, the rollout pauses before anything is
-     * stopped there.
-     */
+    /** Checks the hook on this node. {@link HostChecks} asks the others. */
     static GateView checkHookRunnable(Hooks hooks, String hook) {
         Optional<String> blocker = hooks.blocker(hook);
         return blocker.isEmpty()

@@ -1,0 +1,62 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import java.util.Collection;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Collectors;
+
+/** An agent that the command line selects. Thread-safe. */
+final class AgentHost {
+
+    private final Optional<String> address;
+    private final String name;
+    private final AgentClient client;
+
+    /** The names by which the agents' steps may refer to this host. */
+    private final Set<String> aliases = ConcurrentHashMap.newKeySet();
+
+    /**
+     * Creates a host without connecting.
+     *
+     * @param address the value for {@code --host}, or empty for the local agent
+     * @param name the host in that address
+     */
+    AgentHost(Optional<String> address, String name, AgentClient client) {
+        this.address = address;
+        this.name = name;
+        this.client = client;
+        aliases.add(name);
+    }
+
+    Optional<String> address() {
+        return address;
+    }
+
+    String name() {
+        return name;
+    }
+
+    AgentClient client() {
+        return client;
+    }
+
+    /** Runs a health check, and remembers what the agent calls its host and its member. */
+    HealthReport checkHealth() throws AgentException {
+        HealthReport report = client.freshHealth();
+        aliases.add(report.node().host());
+        aliases.add(report.node().memberName());
+        return report;
+    }
+
+    boolean isKnownAs(String alias) {
+        return aliases.contains(alias);
+    }
+
+    static String joinAddresses(Collection<AgentHost> hosts) {
+        return hosts.stream().flatMap(host -> host.address.stream()).collect(Collectors.joining(","));
+    }
+}

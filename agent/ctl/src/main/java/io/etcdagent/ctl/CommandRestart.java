@@ -1,0 +1,287 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.LockView;
+import io.etcdagent.protocol.LockView.DisruptionView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/**
+ * {@code restart -- COMMAND}: a stop, the caller's command, and a start, on each selected host in turn. The agent only
+ * sees the stop and the start, so if this process is killed, the member stays under maintenance.
+ *
+ * <p>Invariant: etcd is not started while the command runs, and is started once it has ended, however it has.
+ */
+final class CommandRestart {
+
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
+
+    /** A gate may fail briefly after the previous member has restarted. A rollout waits as long. */
+    private static final Duration GATE_TIMEOUT = Duration.ofSeconds(60);
+
+    private final EtcdAgentCtl ctl;
+    private final Terminal terminal;
+    private final OperationRunner runner;
+    private final OperationRequest restart;
+    private final List<String> command;
+    private final Interruption interruption;
+
+    /** The {@link System#nanoTime} until which failing gates are waited for. */
+    private long patienceEnd = System.nanoTime();
+
+    /**
+     * Creates the procedure.
+     *
+     * @param restart the options, as those of an ordinary restart
+     */
+    CommandRestart(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) {
+        this.ctl = ctl;
+        this.terminal = ctl.terminal();
+        this.runner = new OperationRunner(ctl);
+        this.restart = restart;
+        this.command = command;
+        this.interruption = ctl.delayExit();
+    }
+
+    ExitCode run() throws AgentException, CommandException, InterruptedException {
+        if (!ctl.isExecutable(command.get(0))) {
+            throw CommandException.usage("Command not found: " + command.get(0) + ". Nothing was stopped.");
+        }
+        Survey survey = Survey.of(ctl.hosts());
+        survey.requireAll(ctl);
+        requireOneCluster(survey);
+        List<AgentHost> remaining = new ArrayList<>(ctl.hosts());
+        while (!remaining.isEmpty()) {
+            ctl.select(remaining.get(0));
+            ExitCode result = ExitCode.FAILED;
+            try {
+                AgentHost host = chooseNext(remaining, survey);
+                ctl.select(host);
+                result = restart.dryRun() ? runner.run(restart) : restart(host, node(host, survey));
+            } finally {
+                if (result != ExitCode.OK && ctl.hosts().size() > 1) {
+                    reportRemaining(ctl.host(), remaining);
+                }
+            }
+            if (result != ExitCode.OK) {
+                return result;
+            }
+            remaining.remove(ctl.host());
+        }
+        return ExitCode.OK;
+    }
+
+    private static NodeHealth node(AgentHost host, Survey survey) {
+        return Objects.requireNonNull(survey.reports().get(host)).node();
+    }
+
+    private static void requireOneCluster(Survey survey) throws CommandException {
+        List<String> ids = survey.reports().values().stream()
+                .map(report -> report.node().memberId())
+                .filter(Objects::nonNull)
+                .toList();
+        if (survey.hostsByCluster().size() > 1 || Set.copyOf(ids).size() < ids.size()) {
+            throw CommandException.refused(
+                    Notice.of("Restart refused. Nothing was stopped.")
+                            .withDetail(
+                                    survey.hostsByCluster().size() > 1
+                                            ? survey.describeClusters()
+                                            : "Two of the hosts have the same member."),
+                    List.of());
+        }
+    }
+
+    /** The leader may have changed since the last member. */
+    private static AgentHost chooseNext(List<AgentHost> remaining, Survey survey) throws AgentException {
+        if (remaining.size() == 1) {
+            return remaining.get(0);
+        }
+        String firstId = node(remaining.get(0), survey).memberId();
+        boolean leads = remaining.get(0).checkHealth().members().stream()
+                .anyMatch(member -> member.leader() && member.id().equals(firstId));
+        return remaining.get(leads ? 1 : 0);
+    }
+
+    private void reportRemaining(AgentHost failed, List<AgentHost> remaining) throws CommandException {
+        Notice notice = Notice.of(
+                        "Ended at " + failed.name() + ", after " + (ctl.hosts().size() - remaining.size()) + " of "
+                                + ctl.hosts().size() + " hosts.")
+                .withNext(
+                        "To continue once it is healthy",
+                        ctl.commandLine().withHosts(remaining).toString());
+        NoticeLayout.format(notice, Color.RED).forEach(terminal::printError);
+    }
+
+    private ExitCode restart(AgentHost host, NodeHealth node)
+            throws AgentException, CommandException, InterruptedException {
+        OperationView stop = stopInTurn(host, node).orElse(null);
+        if (stop == null) {
+            terminal.printError("Interrupted. " + host.name() + " was not stopped.");
+            return ExitCode.FAILED;
+        }
+        if (stop.state() != OperationState.SUCCEEDED) {
+            runner.printResult(stop);
+            return ExitCode.of(stop.state());
+        }
+
+        Optional<String> failure =
+                interruption.isRequested() ? Optional.of("The command was not run.") : runCommand(host, node);
+        interruption.setListener(() -> terminal.printError("Exiting once etcd has been started."));
+        OperationView start = start(node);
+        interruption.setListener(() -> {});
+        runner.printResult(start);
+        failure.ifPresent(message -> terminal.printError(Color.RED.apply(message)));
+        patienceEnd = System.nanoTime() + GATE_TIMEOUT.toNanos();
+        return start.state() == OperationState.SUCCEEDED && failure.isEmpty() ? ExitCode.OK : ExitCode.FAILED;
+    }
+
+    /**
+     * Returns the stop, or the dry run that has refused it. Returns empty after an interruption. The waiting is done
+     * here, because a request that was queued in the agent would stop etcd even after this process has died.
+     */
+    private Optional<OperationView> stopInTurn(AgentHost host, NodeHealth node)
+            throws AgentException, CommandException, InterruptedException {
+        boolean retried = false;
+        while (true) {
+            awaitTurn(host, node);
+            if (interruption.isRequested()) {
+                return Optional.empty();
+            }
+            // Unlike a stop, a restart is refused if etcd would not start again.
+            OperationView result = runner.runQuietly(restart.withDryRun(true));
+            if (result.state() == OperationState.SUCCEEDED && !interruption.isRequested()) {
+                result = stop(host, node);
+                if (result.state() != OperationState.REFUSED) {
+                    return Optional.of(result);
+                }
+            }
+            if (!retried && isContended(result)) {
+                retried = true;
+                patienceEnd = System.nanoTime() + GATE_TIMEOUT.toNanos();
+            }
+            if (System.nanoTime() - patienceEnd >= 0 && !interruption.isRequested()) {
+                return Optional.of(result);
+            }
+            interruption.sleep(POLL_INTERVAL);
+        }
+    }
+
+    /** Ctrl-C also ends the ssh that carries the request, so the response may be lost. */
+    private OperationView stop(AgentHost host, NodeHealth node) throws CommandException, InterruptedException {
+        try {
+            OperationView stop = runner.submitPatiently(
+                    OperationRunner.derive(restart, OperationKind.STOP).withAllowOutage(restart.allowOutage()),
+                    GATE_TIMEOUT);
+            interruption.setListener(() -> cancel(host, stop));
+            return runner.follow(stop);
+        } catch (AgentException e) {
+            throw mayBeStopped(node, e);
+        } finally {
+            interruption.setListener(() -> {});
+        }
+    }
+
+    /** Without a quorum, these gates fail too. */
+    private static boolean isContended(OperationView refusal) {
+        return GateView.rootCauses(refusal.gates()).stream()
+                .anyMatch(gate ->
+                        !gate.passed() && (gate.is(GateId.NO_OTHER_DISRUPTION) || gate.is(GateId.LOCK_AVAILABLE)));
+    }
+
+    private void awaitTurn(AgentHost host, NodeHealth node) throws AgentException, InterruptedException {
+        String reported = "";
+        for (Optional<String> other = findPredecessor(host, node);
+                other.isPresent() && !interruption.isRequested();
+                other = findPredecessor(host, node)) {
+            if (!other.get().equals(reported)) {
+                reported = other.get();
+                terminal.printError("Waiting for its turn: " + reported);
+            }
+            interruption.sleep(POLL_INTERVAL);
+            patienceEnd = System.nanoTime() + GATE_TIMEOUT.toNanos();
+        }
+    }
+
+    /** The maintenance of this member does not end by itself, and is a reason for the agent to refuse. */
+    private static Optional<String> findPredecessor(AgentHost host, NodeHealth node) throws AgentException {
+        LockView lock;
+        try {
+            lock = host.client().lock();
+        } catch (AgentProblemException e) {
+            // The gates explain it better.
+            return Optional.empty();
+        }
+        DisruptionView record = lock.disruption();
+        if (record == null) {
+            return Optional.ofNullable(lock.holder())
+                    .map(holder -> "the restart lock is held by " + holder.description() + ".");
+        }
+        return record.memberId().equals(node.memberId())
+                ? Optional.empty()
+                : Optional.of(
+                        record.memberName() + " is under maintenance, requested by " + record.requestedBy() + ".");
+    }
+
+    private static void cancel(AgentHost host, OperationView stop) {
+        try {
+            host.client().cancelOperation(stop.id());
+        } catch (AgentException ignored) {
+            // It is too late, so the stop is followed by the start.
+        }
+    }
+
+    /** Returns the failure, if any. */
+    private Optional<String> runCommand(AgentHost host, NodeHealth node) throws InterruptedException {
+        String line = command.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
+        terminal.printError(Color.BOLD.apply(node.memberName() + " is stopped. Running: " + line));
+        ProcessBuilder builder = new ProcessBuilder(command).inheritIO();
+        // etcd and the agent would take a variable that begins with ETCD_ for a setting.
+        builder.environment().put("MEMBER_NAME", node.memberName());
+        builder.environment().put("MEMBER_HOST", host.address().isPresent() ? host.name() : node.host());
+        try {
+            Process process = builder.start();
+            // The terminal signals the command too. One that goes on, such as a package manager, is not killed halfway.
+            interruption.setListener(() -> terminal.printError(
+                    "Interrupted. Waiting for the command (process " + process.pid() + ") to end."));
+            int status = process.waitFor();
+            return status == 0 ? Optional.empty() : Optional.of("The command failed with exit status " + status + ".");
+        } catch (IOException e) {
+            return Optional.of(e.getMessage() + ".");
+        }
+    }
+
+    /** The command may have restarted the agent or its host, and the connection may have dropped meanwhile. */
+    private OperationView start(NodeHealth node) throws CommandException, InterruptedException {
+        try {
+            return runner.follow(runner.submitPatiently(
+                    OperationRunner.derive(restart, OperationKind.START), EventFollower.RECONNECT_TIMEOUT));
+        } catch (AgentException e) {
+            throw mayBeStopped(node, e);
+        }
+    }
+
+    private CommandException mayBeStopped(NodeHealth node, AgentException cause) {
+        Notice notice = Notice.of(node.memberName() + " may still be stopped.")
+                .withDetail(String.valueOf(cause.getMessage()))
+                .withNext("To start the member", "etcd-agentctl start");
+        return new CommandException(ExitCode.FAILED, ctl.steps().apply(notice), cause);
+    }
+}

@@ -1,0 +1,208 @@
+package io.etcdagent.protocol.client;
+
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * Connects to the socket of a remote agent through the caller's own {@code ssh}, with its configuration, keys and
+ * prompts. The caller has the role of root there if {@code sudo} allows {@link StdioBridge} without a password, and
+ * otherwise that of the remote user. Each connection is one SSH session; see ControlMaster in ssh_config(5).
+ */
+public final class SshTransport extends Transport {
+
+    public static final String SCHEME = "ssh://";
+
+    /** ssh passes both names to a shell in a ProxyCommand, so neither may have a special character or look like an option. */
+    private static final Pattern DESTINATION = Pattern.compile(
+            SCHEME + "(?:(\\w[\\w.@-]*)@)?(?:\\[([0-9A-Fa-f:.]+)]|(\\w[\\w.-]*))(?::([1-9][0-9]{0,4}))?");
+
+    /** The login shell need not be a POSIX shell. A sudo that refuses has read no input. */
+    private static final String REMOTE_COMMAND = "sh -c '[ $(id -u) = 0 ] || { sudo -n etcd-agentctl "
+            + StdioBridge.COMMAND + " 2>/dev/null && exit; }; exec etcd-agentctl " + StdioBridge.COMMAND + "'";
+
+    /** The time for answering ssh's prompts. A host that does not respond is bounded by ConnectTimeout. */
+    private static final Duration LOGIN_TIMEOUT = Duration.ofMinutes(1);
+
+    /** What OpenSSH and a shell print if the host is up, but does not let the caller in or lacks the bridge. */
+    private static final Pattern REJECTION =
+            Pattern.compile("Permission denied|Host key|[Aa]uthentication|etcd-agentctl|not available");
+
+    /** Only one ssh at a time can prompt on the terminal of this process. */
+    private static final Object TERMINAL = new Object();
+
+    private static final int MAX_GREETING_BYTES = 64 * 1024;
+    private static final int MAX_ERROR_BYTES = 8 * 1024;
+    private static final long EXIT_MILLIS = 1000;
+
+    private final String address;
+    private final String host;
+    private final List<String> destination = new ArrayList<>();
+    private final String program;
+    private volatile boolean needsPrompts;
+
+    /**
+     * Creates a transport without connecting.
+     *
+     * @param address {@code ssh://[USER@]HOST[:PORT]}, with an IPv6 address in brackets
+     * @throws IllegalArgumentException with a user-facing message if the address is invalid
+     */
+    public SshTransport(String address) {
+        this(address, "ssh");
+    }
+
+    SshTransport(String address, String program) {
+        Matcher match = DESTINATION.matcher(address);
+        if (!match.matches()) {
+            throw new IllegalArgumentException("invalid address '" + address + "': expected ssh://[USER@]HOST[:PORT]");
+        }
+        this.address = address;
+        this.host = match.group(2) == null ? match.group(3) : match.group(2);
+        this.program = program;
+        if (match.group(1) != null) {
+            destination.addAll(List.of("-l", match.group(1)));
+        }
+        if (match.group(4) != null) {
+            destination.addAll(List.of("-p", match.group(4)));
+        }
+        destination.addAll(List.of("--", host));
+    }
+
+    @Override
+    public String name() {
+        return address;
+    }
+
+    /** Returns the host, without the user and the port. */
+    public String host() {
+        return host;
+    }
+
+    @Override
+    Connection connect(Duration timeout) throws AgentUnreachableException {
+        if (!needsPrompts) {
+            try {
+                return login(timeout, List.of("-o", "BatchMode=yes"));
+            } catch (AgentUnreachableException e) {
+                if (e.reason() != Reason.SSH_REJECTED) {
+                    throw e;
+                }
+                needsPrompts = true;
+            }
+        }
+        synchronized (TERMINAL) {
+            return login(timeout, List.of());
+        }
+    }
+
+    private Connection login(Duration timeout, List<String> options) throws AgentUnreachableException {
+        List<String> command = new ArrayList<>(List.of(
+                program,
+                "-T",
+                "-x",
+                "-a",
+                "-o",
+                "ClearAllForwardings=yes",
+                "-o",
+                "ConnectTimeout=" + Math.max(1, timeout.toSeconds())));
+        command.addAll(options);
+        command.addAll(destination);
+        command.add(REMOTE_COMMAND);
+        Process process;
+        try {
+            process = new ProcessBuilder(command).start();
+        } catch (IOException e) {
+            throw new AgentUnreachableException(Reason.SSH_FAILED, address, new IOException("cannot run " + program));
+        }
+        ErrorOutput errors = new ErrorOutput(process.getErrorStream());
+        Connection connection = Connection.of(
+                process.toHandle()::destroy,
+                process.getInputStream(),
+                process.getOutputStream(),
+                timeout.plus(LOGIN_TIMEOUT));
+        String status = readStatus(connection.in()).orElse("");
+        if (status.equals(StdioBridge.CONNECTED)) {
+            connection.setTimeout(timeout);
+            return connection;
+        }
+        connection.close();
+        for (Reason reason : Reason.values()) {
+            if (reason.name().equals(status)) {
+                throw new AgentUnreachableException(reason, address, null);
+            }
+        }
+        List<String> lines = errors.lines();
+        String cause = lines.isEmpty() ? "it has printed no error" : lines.get(lines.size() - 1);
+        throw new AgentUnreachableException(
+                lines.stream().anyMatch(REJECTION.asPredicate()) ? Reason.SSH_REJECTED : Reason.SSH_FAILED,
+                address,
+                new IOException(connection.hasTimedOut() ? "the login timed out" : cause));
+    }
+
+    /** Skips whatever the remote user's startup files print. */
+    private static Optional<String> readStatus(InputStream in) {
+        StringBuilder line = new StringBuilder();
+        try {
+            for (int count = 0, next = in.read(); next >= 0 && count < MAX_GREETING_BYTES; count++, next = in.read()) {
+                if (next != '\n') {
+                    line.append((char) next);
+                    continue;
+                }
+                int start = line.indexOf(StdioBridge.GREETING);
+                if (start >= 0) {
+                    return Optional.of(line.substring(start + StdioBridge.GREETING.length()));
+                }
+                line.setLength(0);
+            }
+        } catch (IOException ignored) {
+            // ssh has exited, and its error output says why.
+        }
+        return Optional.empty();
+    }
+
+    /** Drains the error output of ssh, which would otherwise block once the pipe is full, and keeps its end. */
+    private static final class ErrorOutput {
+
+        private final Thread reader;
+        private volatile String text = "";
+
+        ErrorOutput(InputStream in) {
+            reader = new Thread(() -> drain(in), "ssh-errors");
+            reader.setDaemon(true);
+            reader.start();
+        }
+
+        private void drain(InputStream in) {
+            byte[] buffer = new byte[MAX_ERROR_BYTES];
+            StringBuilder tail = new StringBuilder();
+            try (in) {
+                for (int count = in.read(buffer); count >= 0; count = in.read(buffer)) {
+                    tail.append(new String(buffer, 0, count, StandardCharsets.UTF_8));
+                    text = tail.delete(0, Math.max(0, tail.length() - MAX_ERROR_BYTES))
+                            .toString();
+                }
+            } catch (IOException ignored) {
+                // What has been read so far is all there is.
+            }
+        }
+
+        List<String> lines() {
+            try {
+                reader.join(EXIT_MILLIS);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
+            return text.lines()
+                    .map(String::strip)
+                    .filter(line -> !line.isEmpty())
+                    .toList();
+        }
+    }
+}

@@ -1,0 +1,109 @@
+package io.etcdagent.protocol.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The host suite {@code remote} tests the transport with a real sshd. */
+class SshTransportTest {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+
+    @TempDir
+    private Path directory;
+
+    private SshTransport withScript(String address, String script) throws IOException {
+        Path program = Files.writeString(directory.resolve("ssh"), "#!/bin/sh\n" + script + "\n");
+        Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwx------"));
+        return new SshTransport(address, program.toString());
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "",
+                "-oProxyCommand=x",
+                "-l@h",
+                "u@-h",
+                "h;x",
+                "$(x)",
+                "`x`@h",
+                "u x@h",
+                "h x",
+                "h\nx",
+                "h%x",
+                "h/x",
+                "h:0",
+                "[-x]"
+            })
+    void constructor_optionOrShellCharacter_throws(String destination) {
+        assertThrows(IllegalArgumentException.class, () -> new SshTransport("ssh://" + destination));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "etcd_1.example, -- etcd_1.example",
+        "ann@corp.example@e1:2222, -l ann@corp.example -p 2222 -- e1",
+        "[fd00::1], -- fd00::1"
+    })
+    void connect_sshFails_reportsItsLastLine(String destination, String arguments) throws IOException {
+        SshTransport transport =
+                withScript("ssh://" + destination, "echo banner >&2; echo \"$*\" | cut -d '$' -f 1 >&2; exit 255");
+
+        AgentUnreachableException e = assertThrows(AgentUnreachableException.class, () -> transport.connect(TIMEOUT));
+
+        assertEquals(Reason.SSH_FAILED, e.reason());
+        assertTrue(String.valueOf(e.getMessage()).contains("BatchMode=yes " + arguments + " sh -c "), e.getMessage());
+    }
+
+    @Test
+    void connect_loginNeedsPrompt_triesAgainWithoutBatchMode() throws IOException {
+        SshTransport transport = withScript(
+                "ssh://e1",
+                "case $* in *BatchMode*) echo 'Host key verification failed.' ;; *) echo 'Permission denied' ;; esac >&2");
+
+        AgentUnreachableException e = assertThrows(AgentUnreachableException.class, () -> transport.connect(TIMEOUT));
+
+        assertEquals(Reason.SSH_REJECTED, e.reason());
+        assertTrue(String.valueOf(e.getMessage()).contains("Permission denied"), e.getMessage());
+    }
+
+    @Test
+    void connect_noisyLoginAndNoAgent_reportsMissingSocket() throws IOException {
+        Path greeting = directory.resolve("greeting");
+        try (OutputStream out = Files.newOutputStream(greeting)) {
+            StdioBridge.run(directory.resolve("none.sock"), InputStream.nullInputStream(), out);
+        }
+        SshTransport transport = withScript("ssh://e1", "printf 'Welcome\\nback'; cat " + greeting);
+
+        assertEquals(
+                Reason.SOCKET_MISSING,
+                assertThrows(AgentUnreachableException.class, () -> transport.connect(TIMEOUT))
+                        .reason());
+    }
+
+    @Test
+    void request_sessionHangs_timesOut() throws IOException {
+        SshTransport transport =
+                withScript("ssh://e1", "echo '" + StdioBridge.GREETING + StdioBridge.CONNECTED + "'; exec sleep 60");
+        AgentClient client = new AgentClient(transport, Duration.ofMillis(100));
+
+        assertEquals(
+                Reason.TIMED_OUT,
+                assertThrows(AgentUnreachableException.class, client::health).reason());
+    }
+}
