@@ -18,7 +18,7 @@ short_clusters := golden hosts-jvm integration quickstart
 
 long_cpu := packages image image-tools image-trixie image-bullseye generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
-long_clusters := golden-long guard debian runbook integration-long integration-3.4 faults integration-extra upgrade \
+long_clusters := golden-long guard debian runbook remote integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
 # These jobs run five or more JVM agents.
@@ -177,6 +177,8 @@ package-hosts: $(native) image-tools
 	$(job) hosts 20 host_tests 900 --suite packages
 ansible: $(native) image-tools
 	$(job) hosts 30 host_tests 1500 --suite ansible
+remote: $(native) image-tools
+	$(job) hosts 20 host_tests 450 --etcd 3.5 --suite remote
 runbook: $(native) image-tools etcd-3.5.37 etcd-3.6
 	$(job) hosts 50 host_tests 900 --etcd 3.5.37 --suite runbook
 regressions: $(native)

@@ -20,3 +20,7 @@ create_admin_host() {
     done
     on_admin sh -c 'ssh-keyscan -T 60 "$@" >/root/.ssh/known_hosts' sh "${cluster_hosts[@]}" 2>/dev/null
 }
+
+install_ctl_on_admin() {
+    cp "$agent_package" "$(host_root "$admin_host")/root/etcd-agent.deb" && exits_with 0 on_admin dpkg -i /root/etcd-agent.deb
+}

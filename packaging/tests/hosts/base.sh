@@ -15,7 +15,7 @@ base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-cert
 java_package=default-jre-headless
 
 # The tools that some long scenarios need. They share one image, so that it is built only once.
-tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server rsync curl)
+tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server rsync curl sudo)
 
 # The container engines, as trixie packages them.
 container_packages=(docker.io docker-cli podman crun)

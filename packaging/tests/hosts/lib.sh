@@ -53,6 +53,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/admin.sh"
 # shellcheck source=packaging/tests/hosts/ansible.sh
 . "$lib_directory/ansible.sh"
+# shellcheck source=packaging/tests/hosts/remote.sh
+. "$lib_directory/remote.sh"
 # shellcheck source=packaging/tests/hosts/runbook.sh
 . "$lib_directory/runbook.sh"
 

@@ -19,10 +19,21 @@ scenario_runbook_restart() {
     assert run_runbook 'Restart all members'
 }
 
+scenario_runbook_own_command() {
+    assert create_admin_host && assert install_ctl_on_admin && assert run_runbook 'Work from one host' &&
+        assert run_runbook 'Run your own command between stop and start' && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}"
+}
+
+scenario_runbook_whole_cluster() {
+    assert create_admin_host && assert install_ctl_on_admin && assert make_leader host1 && assert destroy_disks host2 host3 &&
+        assert await 30 has_no_leader host1 && assert run_runbook 'Rebuild with one command' && assert restore_cluster_state &&
+        assert exits_with 0 ctl host1 snapshot /srv/restore.db && assert on_host host1 chown etcd /srv/restore.db &&
+        assert run_runbook 'Restore a backup into a running cluster' && assert restore_cluster_state
+}
+
 scenario_runbook_controller() {
     local tls=/root/agent-ca
-    assert create_admin_host && assert cp "$agent_package" "$(host_root "$admin_host")/root/etcd-agent.deb" &&
-        assert exits_with 0 on_admin dpkg -i /root/etcd-agent.deb || return 1
+    assert create_admin_host && assert install_ctl_on_admin || return 1
     assert run_runbook 'Set up a controller' && assert await_idle_cluster &&
         assert exits_with 0 on_admin etcd-agentctl --host host3 --cacert "$tls/ca.pem" --cert "$tls/controller.pem" \
             --key "$tls/controller-key.pem" restart --dry-run

@@ -20,8 +20,8 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
-                   procedures, advice, incidents, evidence, quiet, large_database, packages, ansible, runbook or
-                   platforms; needs the Debian layout
+                   procedures, advice, incidents, evidence, quiet, large_database, packages, ansible, remote,
+                   runbook or platforms; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
@@ -41,6 +41,7 @@ scenarios_in() { sed -n 's/^scenario_\([a-z0-9_]*\)() {$/\1/p' "$here/$1"; }
 scenarios_needing_tools() {
     scenarios_in packages.sh
     scenarios_in ansible.sh
+    scenarios_in remote.sh
     scenarios_in runbook.sh
 }
 
@@ -167,7 +168,7 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|quiet|packages|ansible|runbook|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|quiet|packages|ansible|remote|runbook|platforms) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
