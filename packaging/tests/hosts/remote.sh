@@ -26,15 +26,19 @@ scenario_remote_command_through_list() {
 }
 
 scenario_remote_command_interrupted() {
-    local wait='echo running; exec sleep 600'
+    local wait='echo running; exec sleep 600' outlive='echo running; while [ -t 0 ]; do sleep 0.2; done; systemctl is-active -q etcd || touch /run/finished'
     expected_down=(host2)
     assert create_operator && assert make_leader host1 || return 1
 
     start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" restart -- sh -c "$wait" && signal_job INT '^running' &&
         assert [ "$exit_status" = 130 ] && assert output_contains 'was started and is healthy' && assert await_idle_cluster || return 1
 
-    # The caller's own session is dropped.
-    start_job "$admin_host" ssh -tt host2 "etcd-agentctl restart -- sh -c '$wait'" && signal_job KILL '^running' && assert await_idle_cluster || return 1
+    # The caller's own session is dropped. When its shell exits, the command gets SIGHUP too.
+    start_job "$admin_host" ssh -tt host2 "etcd-agentctl restart -- sh -c '$wait'; exit" && signal_job KILL '^running' && assert await_idle_cluster || return 1
+
+    # Without a shell, only etcd-agentctl gets the signal, and the command may finish.
+    start_job "$admin_host" ssh -tt host2 "exec etcd-agentctl restart -- sh -c '$outlive'" && signal_job KILL '^running' &&
+        assert await_idle_cluster && assert on_host host2 rm /run/finished || return 1
 
     # The host cannot be reached when the command ends.
     start_job "$admin_host" etcd-agentctl --host ssh://host2 restart -- ssh host2 systemctl stop ssh && assert await 60 job_has_printed 'Waiting for the agent' &&
@@ -74,7 +78,7 @@ scenario_remote_hook_fails() {
 scenario_remote_causes_without_quorum() {
     assert create_operator && assert make_leader host1 && assert on_host host2 systemctl stop etcd &&
         assert on_host host3 sh -c 'chmod 0 /etc/ssl/etcd/ssl/member-host3-key.pem; systemctl restart --no-block etcd' || return 1
-    await 60 remote_health_matches 'no quorum.*On host2: .*stopped.*On host3: .*member-host3-key.pem' || fail "the causes are missing: $output" || return 1
+    await 60 remote_health_matches 'no quorum.*On host2: .*stopped.*On host3: .*member-host3-key.pem.*For host3: Undo .*host3 start' || fail "the causes are missing: $output" || return 1
     log "$output"
     assert output_lacks 'etcd-agentctl health' && assert on_host host3 sh -c 'chmod 0600 /etc/ssl/etcd/ssl/*; systemctl restart --no-block etcd' &&
         assert exits_with 0 on_admin sh -c "$(grep -o 'etcd-agentctl --host ssh://deploy@host2 start' <<<"$output")" && ends_incident

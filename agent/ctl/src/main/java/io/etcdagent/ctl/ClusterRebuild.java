@@ -179,7 +179,7 @@ final class ClusterRebuild {
             } else if (!plan.rebuilt()) {
                 action = "rebuild here";
             }
-            long unapplied = candidate.data().unappliedWrites();
+            long unapplied = plan.rebuilt() ? 0 : candidate.data().unappliedWrites();
             String data = "revision " + candidate.data().revision()
                     + (unapplied == 0 ? "" : ", and " + unapplied + " writes only in its WAL");
             table.addRow(

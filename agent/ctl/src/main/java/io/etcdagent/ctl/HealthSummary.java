@@ -184,18 +184,26 @@ final class HealthSummary {
         for (NextStep step : plan) {
             List<AgentHost> targets = remote.findTargets(step);
             if (step.command() == null && (isWitness || !aboutOthers)) {
-                steps.putIfAbsent(
-                        remote.origin().name() + step.purpose(),
-                        aboutOthers
-                                ? step
-                                : step.withPurpose("On " + remote.origin().name() + ": " + step.purpose()));
+                steps.putIfAbsent(remote.origin().name() + step.purpose(), aboutOthers ? step : label(step, remote));
             } else if (step.command() != null && !findsCause(step)) {
-                remote.apply(List.of(step))
-                        .forEach(local -> steps.putIfAbsent(local.command() + " " + local.target(), local));
+                boolean aboutOrigin = !aboutOthers && step.condition() != Condition.QUORUM_LOST;
+                for (NextStep local : remote.apply(List.of(step))) {
+                    String key = local.command() + " " + local.target();
+                    // A host's own steps are a sequence, which stays whole even if another host has suggested a part.
+                    boolean repeats = aboutOrigin && step.target() == null && steps.containsKey(key);
+                    steps.putIfAbsent(
+                            repeats ? remote.origin().name() + key : key,
+                            aboutOrigin && local.target() == null ? label(local, remote) : local);
+                }
             } else if (findsCause(step) && isWitness && targets.isEmpty()) {
                 steps.putIfAbsent(step.text(), step);
             }
         }
+    }
+
+    /** An agent's steps speak of "this host" and "that change". */
+    private static NextStep label(NextStep step, RemoteSteps remote) {
+        return step.withPurpose("For " + remote.origin().name() + ": " + step.purpose());
     }
 
     private static boolean findsCause(NextStep step) {

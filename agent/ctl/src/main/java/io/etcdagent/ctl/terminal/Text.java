@@ -19,7 +19,11 @@ public final class Text {
 
     /** Returns a member's name and ID, or only its ID if it has no name. */
     public static String formatMember(String name, String id) {
-        return name.isEmpty() ? id : name + " (" + id + ')';
+        if (name.isEmpty()) {
+            return id;
+        }
+        // A host whose data is gone may not know its member.
+        return id.equals("0") ? name : name + " (" + id + ')';
     }
 
     /** Formats a duration, such as {@code 0.4s}, {@code 12.0s}, {@code 3m05s} or {@code 2h07m}. */
