@@ -178,7 +178,7 @@ package-hosts: $(native) image-tools
 ansible: $(native) image-tools
 	$(job) hosts 30 host_tests 1500 --suite ansible
 remote: $(native) image-tools
-	$(job) hosts 20 host_tests 450 --etcd 3.5 --suite remote
+	$(job) hosts 35 host_tests 900 --etcd 3.5 --suite remote
 runbook: $(native) image-tools etcd-3.5.37 etcd-3.6
 	$(job) hosts 50 host_tests 900 --etcd 3.5.37 --suite runbook
 regressions: $(native)
