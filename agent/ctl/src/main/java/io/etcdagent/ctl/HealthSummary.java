@@ -166,8 +166,15 @@ final class HealthSummary {
     /** The steps of the hosts with a cause come first, and a rebuild last. No step asks a host that has just answered. */
     private List<NextStep> mergeSteps(EtcdAgentCtl ctl) {
         Map<String, NextStep> steps = new LinkedHashMap<>();
+        // Where the witness says to ask another host, that host's answer takes the place of the step.
+        List<AgentHost> referred = witness.getValue().next().stream()
+                .filter(HealthSummary::findsCause)
+                .flatMap(step -> ctl.steps(witness.getKey()).findTargets(step).stream())
+                .toList();
         for (Map.Entry<AgentHost, HealthReport> entry : reports.entrySet()) {
-            if (!entry.equals(witness) && !ownReasons(entry.getValue()).isEmpty()) {
+            if (!entry.equals(witness)
+                    && (referred.contains(entry.getKey())
+                            || !ownReasons(entry.getValue()).isEmpty())) {
                 addSteps(ctl.steps(entry.getKey()), entry.getValue().next(), steps);
             }
         }
