@@ -22,6 +22,7 @@ evidence_ids='"id":"(diverged|changed|url-mismatch|packet-loss|peer-unreachable|
 # stays_quiet PATTERN COMMAND…: repeats the command, while no agent's health may match the pattern.
 stays_quiet() {
     local end=$((SECONDS + 60 * ${QUIET_MINUTES:-2})) name status=0 watcher
+    assert await 60 agents_agree || return 1
     watch_health >"$hosts_work/quiet.log" &
     watcher=$!
     while [ "$SECONDS" -lt "$end" ] && [ "$status" = 0 ]; do "${@:2}" || status=1; done
@@ -31,6 +32,14 @@ stays_quiet() {
     done
     log "    $(grep -c verdict "$hosts_work/quiet.log") reports, $(grep -cE "$1" "$hosts_work/quiet.log") with an alarm"
     ! grep -E -m 3 "$1" "$hosts_work/quiet.log" >&2 && [ "$status" = 0 ]
+}
+
+# The setup installs the cluster key host by host, so the agents do differ for a moment.
+agents_agree() {
+    local name report
+    for name in "${cluster_hosts[@]}"; do
+        report=$(api "$name" '/v1/health?fresh=true') && [[ $report != *'"id":"differences"'* ]] || return 1
+    done
 }
 
 watch_health() {
