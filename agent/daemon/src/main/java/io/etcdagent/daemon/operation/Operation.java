@@ -1,10 +1,13 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.util.List;
+import java.util.Optional;
 
 /** An operation on the local member. It runs entirely on the worker thread of {@link Operations}. */
 public abstract class Operation {
@@ -64,5 +67,15 @@ public abstract class Operation {
                 ? OperationResult.of(OperationState.SUCCEEDED, "Dry run: all gates pass. " + noChange)
                 : OperationResult.of(OperationState.REFUSED, refusal + noChange);
         return result.withGates(gates);
+    }
+
+    /** Asks systemd alone, without the probes of the members that an observation waits for. */
+    protected final Optional<UnitState> readUnit() {
+        try {
+            return Optional.of(localEtcd.unit().state());
+        } catch (UnitException ignored) {
+            // The gates report this error.
+            return Optional.empty();
+        }
     }
 }

@@ -487,7 +487,7 @@ public final class RebuildOperation extends ResumableOperation {
         enterDryRun();
         checkBackup();
         if (backup.isEmpty()
-                && observer.observe().unit().filter(UnitState::isDown).isPresent()
+                && readUnit().filter(UnitState::isDown).isPresent()
                 && restoredData.source(backup).isReadable()) {
             checkIntegrity();
         }

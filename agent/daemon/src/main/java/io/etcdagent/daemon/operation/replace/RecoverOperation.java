@@ -151,15 +151,6 @@ public final class RecoverOperation extends MemberReplacement {
                         .isPresent();
     }
 
-    private Optional<UnitState> readUnit() {
-        try {
-            return Optional.of(localEtcd.unit().state());
-        } catch (UnitException ignored) {
-            // The gates report this error.
-            return Optional.empty();
-        }
-    }
-
     private static boolean hasLocalFailure(List<GateView> gates) {
         return Gate.failed(gates).stream()
                 .anyMatch(gate -> gate.is(GateId.MEMBER_DEAD) || gate.is(GateId.LOSS_ACCEPTED));
