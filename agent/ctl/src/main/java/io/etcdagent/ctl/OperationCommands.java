@@ -346,7 +346,7 @@ final class OperationCommands {
             return ExitCode.OK;
         }
 
-        static Optional<OperationView> findLastFailed(AgentClient agent) throws AgentException {
+        private static Optional<OperationView> findLastFailed(AgentClient agent) throws AgentException {
             return agent.operations().operations().stream()
                     .filter(operation -> operation.state() == OperationState.FAILED)
                     .findFirst();

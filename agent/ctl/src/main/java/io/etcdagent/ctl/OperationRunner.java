@@ -96,8 +96,9 @@ final class OperationRunner {
             operation = newFollower(operation)
                     .follow(terminal, interruptNotice(operation), new EventPrinter())
                     .operation();
-        } else {
-            printIfJson(operation);
+        } else if (ctl.isJson()) {
+            // The operation finished immediately, so there are no events.
+            terminal.print(ctl.toJsonLine(operation));
         }
         printResult(operation, request.dryRun() && !prompting, prompting);
         return operation;
@@ -154,15 +155,9 @@ final class OperationRunner {
         return newFollower(operation).follow(new EventPrinter()).operation();
     }
 
-    /** An operation that has finished immediately has no events to print. */
-    private void printIfJson(OperationView operation) {
-        if (ctl.isJson()) {
-            terminal.print(ctl.toJsonLine(operation));
-        }
-    }
-
     /** Submits the request. If the agent is restarting, retries with the same idempotency key. */
-    OperationView submit(OperationRequest request) throws AgentException, CommandException, InterruptedException {
+    private OperationView submit(OperationRequest request)
+            throws AgentException, CommandException, InterruptedException {
         return submit(request, AGENT_RESTART_TIMEOUT, false);
     }
 
@@ -180,7 +175,7 @@ final class OperationRunner {
             try {
                 return ctl.agent().startOperation(request, idempotencyKey);
             } catch (AgentException e) {
-                if (!isWorthRetrying(e, first && !patient, patient) || System.nanoTime() - deadlineNanos >= 0) {
+                if (!isWorthRetrying(e, first, patient) || System.nanoTime() - deadlineNanos >= 0) {
                     throw ctl.translate(e);
                 }
                 if (first) {
@@ -194,16 +189,18 @@ final class OperationRunner {
         }
     }
 
-    private static boolean isWorthRetrying(AgentException e, boolean onlyIfRestarting, boolean alsoIfBusy) {
+    private static boolean isWorthRetrying(AgentException e, boolean first, boolean patient) {
+        // An agent that has announced its restart is then unreachable for a while, and then not ready.
+        boolean absenceExpected = patient || !first;
         if (e instanceof AgentProblemException problem) {
             return switch (problem.kind()) {
                 case RESTARTING -> true;
-                case NOT_READY -> !onlyIfRestarting;
-                case CONFLICT -> alsoIfBusy;
+                case NOT_READY -> absenceExpected;
+                case CONFLICT -> patient;
                 default -> false;
             };
         }
-        return e instanceof AgentUnreachableException && !onlyIfRestarting;
+        return e instanceof AgentUnreachableException && absenceExpected;
     }
 
     private void printTitle(OperationView operation) {

@@ -442,8 +442,10 @@ public final class RepairPlanner {
         boolean local = target.clusterMismatch()
                 .filter(mismatch -> kept.members().find(mismatch.member()).isPresent())
                 .isPresent();
-        return hostsOf(target.otherClusters().stream()
-                .filter(other -> local && !other.members().equals(kept.members())));
+        return local
+                ? hostsOf(target.otherClusters().stream()
+                        .filter(other -> !other.members().equals(kept.members())))
+                : List.of();
     }
 
     private boolean hasPeersThatRefuseJoin() {
