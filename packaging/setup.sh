@@ -286,6 +286,31 @@ fetch_generator() {
     fi
 }
 
+# --- Kubernetes ----------------------------------------------------------------------------------
+
+kubernetes_version=1.34.3
+
+# Prints a directory with kubeadm, kubelet and kube-apiserver, fetching them into the cache if necessary. Debian packages
+# none of them, so they come from conda-forge.
+kubernetes_directory() {
+    local prefix=$cache/kubernetes-$kubernetes_version
+    { [ -e "$prefix/complete" ] || with_cache_lock fetch_kubernetes "$prefix" >&2; } && printf '%s\n' "$prefix/bin"
+}
+
+# A conda environment cannot be renamed into place, so a file marks it as complete.
+fetch_kubernetes() {
+    [ ! -e "$1/complete" ] || return 0
+    has_command micromamba || { log "micromamba is missing: install it, so that Kubernetes can be fetched from conda-forge"; return 1; }
+    log "Fetching Kubernetes $kubernetes_version"
+    rm -rf "$1"
+    if micromamba create -q -y -p "$1" -c conda-forge "kubernetes-server=$kubernetes_version"; then
+        touch "$1/complete"
+    else
+        log "Kubernetes could not be fetched"
+        return 1
+    fi
+}
+
 # --- Cache ---------------------------------------------------------------------------------------
 
 # with_cache_lock COMMAND…: runs the command while holding the cache lock.

@@ -16,10 +16,10 @@ short_build := build etcd-3.5 promtool
 short_cpu := image-jvm unit lint simulation style disasters package-jvm
 short_clusters := golden hosts-jvm integration quickstart
 
-long_cpu := packages image image-tools image-trixie image-bullseye generator etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+long_cpu := packages image image-tools image-trixie image-bullseye image-kubelet generator kubernetes etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook remote integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
+    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
 # These jobs run five or more JVM agents.
 long_alone := double-failures quickstart-long
@@ -53,9 +53,9 @@ job = exec bash '$(tests)run-job.sh' $@ '$^'
 
 etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
-promtool generator:
+promtool generator kubernetes:
 	$(job) tool 15 provide_$@
-image image-jvm image-tools image-trixie image-bullseye:
+image image-jvm image-tools image-trixie image-bullseye image-kubelet:
 	$(job) tool 15 provide_image $@
 build:
 	$(job) build 12 build package
@@ -137,6 +137,8 @@ debian: $(native) etcd-3.6 promtool
 	$(job) hosts 50 host_tests 300 --all
 kubespray: $(native)
 	$(job) hosts 7 host_tests 300 --etcd 3.5 --layout kubespray
+kubeadm: packages image-kubelet etcd-3.5 etcd-3.6 kubernetes
+	$(job) hosts 25 host_tests 450 --layout kubeadm
 five-hosts: $(native) etcd-3.6
 	$(job) hosts 13 host_tests 300 --etcd 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
 hosts-3.3: $(native) etcd-3.3

@@ -14,6 +14,7 @@ exec 7>&-
 provide_etcd() { "$(etcd_directory "$1")/etcd" --version | sed -n 1p | tee version; }
 provide_promtool() { "$(promtool_directory)/promtool" --version 2>&1 | sed -n 1p | tee version; }
 provide_generator() { "$(generator_directory)/openapi-python-client" --version | tee version; }
+provide_kubernetes() { "$(kubernetes_directory)/kubelet" --version | tee version; }
 
 provide_image() {
     local packages=() directory
@@ -25,6 +26,7 @@ provide_image() {
         image-jvm) packages=("$java_package") ;;
         image-tools) packages=("${tool_image_packages[@]}") ;;
         image-trixie) host_release=trixie packages=("${container_packages[@]}") ;;
+        image-kubelet) packages=("${kubelet_packages[@]}") ;;
         image-bullseye) host_release=bullseye ;;
     esac
     directory=$(base_directory "${packages[@]}") && sha256sum <"$directory/var/lib/dpkg/status" >version

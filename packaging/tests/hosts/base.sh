@@ -20,6 +20,9 @@ tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server
 # The container engines, as trixie packages them.
 container_packages=(docker.io docker-cli podman crun)
 
+# The container runtime of the layout kubeadm.
+kubelet_packages=(containerd runc)
+
 # base_directory [PACKAGE…]: prints the directory of the base image with these additional packages, building it if
 # necessary.
 # shellcheck disable=SC2120 # other scripts pass packages

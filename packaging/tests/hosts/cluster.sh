@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# Creates an etcd cluster with TLS on the test hosts, one member per host, with the layout of Debian's package or of
-# Kubespray. Sourced after host.sh.
+# Creates an etcd cluster with TLS on the test hosts, one member per host, with the layout of Debian's package, of
+# Kubespray or of kubeadm (see kubeadm.sh). Sourced after host.sh.
 # shellcheck disable=SC2154 # variables are set by host.sh and lib.sh
 
-# cluster_create LAYOUT N ETCD: creates host1 to hostN. LAYOUT is debian or kubespray. ETCD is a directory with the
-# etcd binaries, or "packaged" for those in the base image.
+# cluster_create LAYOUT N ETCD: creates host1 to hostN. LAYOUT is debian, kubespray or kubeadm. ETCD is a directory
+# with the etcd binaries, or "packaged" for those in the base image.
 cluster_create() {
     local number name names=()
     cluster_layout=$1
@@ -19,7 +19,10 @@ cluster_create() {
 
 # create_etcd_host NAME: creates a host with etcd and its certificates, but without etcd settings.
 create_etcd_host() {
-    host_create "$1" "${1#host}" && install_certificates "$1" || return 1
+    host_create "$1" "${1#host}" || return 1
+    # With kubeadm, etcd is in an image, and kubeadm creates the certificates.
+    [ "$cluster_layout" != kubeadm ] || return 0
+    install_certificates "$1" || return 1
     [ "$cluster_binaries" = packaged ] || install_etcd "$1" "$cluster_binaries"
 }
 
@@ -141,7 +144,9 @@ END
 }
 
 # Boots all hosts and waits until every member is healthy.
-cluster_boot() { for_each_host host_boot && await 90 cluster_is_healthy; }
+cluster_boot() {
+    for_each_host host_boot && { [ "$cluster_layout" != kubeadm ] || create_control_plane; } && await 90 cluster_is_healthy
+}
 
 cluster_is_healthy() {
     local name

@@ -87,6 +87,12 @@ mount_host_disk() {
     mount -t overlay -o "lowerdir=$hosts_base,upperdir=$directory/disk/upper,workdir=$directory/disk/scratch" "overlay-$1" "$directory/root"
 }
 
+# add_volume NAME PATH: from the next boot, PATH is a plain directory on the host's disk, outside the overlay.
+add_volume() {
+    local directory=$hosts_work/$1
+    mkdir -p "$directory/disk/volumes$2" && printf '%s\n' "--bind=$directory/disk/volumes$2:$2" >>"$directory/options"
+}
+
 # sync_disk NAME: makes the changes of the test itself durable.
 sync_disk() { sync --file-system "$hosts_work/$1/disk"; }
 
@@ -123,11 +129,12 @@ host_boot() {
 # host_start NAME: returns when the host's init process is running. CAP_NET_ADMIN is needed to bring up loopback in
 # units with PrivateNetwork=, and the system calls are for container engines.
 host_start() {
-    local name=$1 directory=$hosts_work/$1 nspawn_pid
+    local name=$1 directory=$hosts_work/$1 nspawn_pid options=()
     rm -f "$directory/init"
+    [ ! -e "$directory/options" ] || mapfile -t options <"$directory/options"
     exec_in_cgroup "$name" env SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 setsid systemd-nspawn -q --register=no --keep-unit -b -D "$directory/root" \
         --machine="ea-$run_id-$name" --hostname="$name" --network-namespace-path="/run/netns/ea-$run_id-$name" \
-        --capability=CAP_NET_ADMIN --system-call-filter='bpf @keyring' \
+        --capability=CAP_NET_ADMIN --system-call-filter='bpf @keyring' "${options[@]}" \
         </dev/null >>"$directory/console" 2>&1 8>&- 9>&- &
     nspawn_pid=$!
     printf '%s\n' "$nspawn_pid" >"$directory/nspawn"

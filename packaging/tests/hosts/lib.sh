@@ -57,6 +57,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/remote.sh"
 # shellcheck source=packaging/tests/hosts/runbook.sh
 . "$lib_directory/runbook.sh"
+# shellcheck source=packaging/tests/hosts/kubeadm.sh
+. "$lib_directory/kubeadm.sh"
 
 # The runtime of the package under test, and the packages that the hosts get in addition to the base image. Both can be
 # changed before the hosts are set up.
@@ -78,6 +80,7 @@ find_package() {
 # setup_cluster VERSION LAYOUT COUNT: starts the hosts with etcd but without the agent. Exits on failure. Sets
 # variables that the scenarios use.
 setup_cluster() {
+    [ "$2" != kubeadm ] || host_packages+=("${kubelet_packages[@]}")
     setup_environment "$1"
     cluster_create "$2" "$3" "$etcd_binaries" || die "cannot create the hosts"
     cluster_boot || die "the hosts failed to boot: $(tail -n 5 "$hosts_work"/host*/console)"

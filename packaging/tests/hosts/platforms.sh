@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Host scenarios for the ways to run etcd: under a unit, in a container, and without a unit. Sourced after scenarios.sh,
+# Host scenarios for the ways to run etcd: under a unit, or in a container. Sourced after scenarios.sh,
 # whose conventions apply. Those with containers need --release trixie.
 # shellcheck disable=SC2016,SC2034,SC2154 # variables expand on the test host, or are shared with test.sh
 
@@ -62,29 +62,6 @@ scenario_platform_docker() {
         assert exits_with 3 ctl "$victim" recover --yes && assert output_contains 'may lack the location' && assert exits_with 0 ctl "$victim" start --settle 0
 }
 
-# Imitates kubeadm: a container with flags and no unit, in the host's network. Follows the runbook.
-scenario_platform_without_unit() {
-    local command
-    assert move_to_containers pod && assert run_runbook 'Use the agent with kubeadm' && assert await_idle_cluster &&
-        assert exits_with 0 on_host host1 etcd-agent --check-config && assert exits_with 0 ctl host1 health && assert output_lacks Warning: &&
-        assert exits_with 0 ctl host1 prefixes && assert output_contains /written &&
-        assert exits_with 0 api host1 /metrics && assert output_contains etcd_agent_ && assert check_backup host1 || return 1
-    for command in restart stop start 'recover --yes' 'rebuild --yes' 'leave --yes' 'rolling-restart -y'; do
-        # shellcheck disable=SC2086 # split into arguments
-        assert exits_with 3 ctl host1 $command && assert output_contains 'ETCD_AGENT_UNIT is none' && assert output_lacks Next: || return 1
-    done
-    assert exits_with 0 ctl host1 defragment --cluster -y && assert await_idle_cluster && assert verify_report || return 1
-
-    # At boot, the agent starts before the pod. Another user's process must not pass for etcd.
-    expected_down=(host1)
-    assert on_host_quietly host1 docker stop etcd && assert on_host host1 systemd-run -q -u impostor -p User=nobody /usr/bin/etcd --data-dir=/tmp/impostor \
-        --listen-client-urls=http://127.0.0.1:1379 --advertise-client-urls=http://127.0.0.1:1379 --listen-peer-urls=http://127.0.0.1:1380 &&
-        assert exits_with 0 on_host host1 etcd-agent --check-config && assert output_lacks impostor && assert on_host host1 systemctl stop impostor &&
-        assert on_host host1 systemctl restart etcd-agent && assert exits_with 5 ctl host2 health && assert output_lacks 'ctl start' &&
-        assert await 60 agent_responds host1 && assert exits_with 1 ctl host1 diagnose && assert output_contains 'crictl logs' &&
-        assert on_host_quietly host1 docker start etcd && assert await_idle_cluster && assert exits_with 0 ctl host1 defragment
-}
-
 # run_printed HOST PREFIX [IMAGE]: runs the command in $output that starts with PREFIX.
 run_printed() {
     local command
@@ -132,31 +109,17 @@ check_container_recovery() {
 
 etcd_image=localhost/etcd
 
-# move_to_containers podman|docker|pod: restarts one member at a time in a container, with a newly installed agent.
+# move_to_containers podman|docker: restarts one member at a time in a container, with a newly installed agent.
 move_to_containers() {
     local victim
     for victim in "${cluster_hosts[@]}"; do
         assert on_host_quietly "$victim" dpkg --purge "$(package_name "$agent_runtime")" &&
-            assert import_etcd_image "$victim" "$([ "$1" = podman ] && echo podman || echo docker)" && assert on_host "$victim" systemctl stop etcd || return 1
+            assert import_etcd_image "$victim" "$1" && assert on_host "$victim" systemctl stop etcd || return 1
         rm -rf "$(host_root "$victim")"/{opt/etcd,etc/containers/systemd/etcd.container,usr/local/bin/etcd,usr/lib/systemd/system/etcd.service,etc/init.d/etcd}
         assert on_host "$victim" chown -R root: /var/lib/etcd /etc/ssl/etcd && assert write_layout "$1" &&
-            if [ "$1" = pod ]; then assert start_pod "$victim"; else assert on_host "$victim" systemctl start etcd; fi &&
-            assert await 90 member_is_healthy "$victim" || return 1
+            assert on_host "$victim" systemctl start etcd && assert await 90 member_is_healthy "$victim" || return 1
     done
-    [ "$1" = pod ] || { assert for_each_host install_agent && assert await_idle_cluster; } || return 1
-    verify_report "${cluster_hosts[@]}"
-}
-
-start_pod() {
-    local flags
-    mapfile -t flags <"$(host_root "$1")/etc/etcd/flags"
-    on_host_quietly "$1" docker rm -f etcd
-    on_host "$1" docker run -d --name etcd --net=host -v /var/lib/etcd:/var/lib/etcd -v /etc/ssl/etcd:/etc/ssl/etcd:ro \
-        "$etcd_image" /usr/local/bin/etcd "${flags[@]}" >/dev/null || return 1
-    # kubeadm's names for the certificates.
-    on_host "$1" sh -c 'mkdir -p /etc/kubernetes/pki/etcd && cd /etc/kubernetes/pki/etcd && cp /etc/ssl/etcd/ssl/ca.pem ca.crt &&
-        cp "$1.pem" healthcheck-client.crt && cp "$1-key.pem" healthcheck-client.key' sh "/etc/ssl/etcd/ssl/member-$1" &&
-        cp "$agent_package" "$(host_root "$1")/root/etcd-agent.deb" && on_host_quietly "$1" dpkg -i /root/etcd-agent.deb
+    assert for_each_host install_agent && assert await_idle_cluster && verify_report "${cluster_hosts[@]}"
 }
 
 # import_etcd_image HOST ENGINE: the image has etcd's static binaries where the official one does. The engines run inside
@@ -195,5 +158,3 @@ write_docker_layout() {
     write_etcd_unit "$1" Type=simple User=root EnvironmentFile=/etc/etcd/etcd.conf 'ExecStartPre=-/usr/bin/docker rm -f etcd' \
         ExecStart=/usr/local/bin/etcd 'ExecStop=/usr/bin/docker stop etcd' Restart=always RestartSec=15
 }
-
-write_pod_layout() { to_options | sed 's/^/--/' >"$1/etc/etcd/flags"; }

@@ -6,7 +6,7 @@
 data_directory() {
     case $cluster_layout in
         debian) printf '/var/lib/etcd/default\n' ;;
-        kubespray) printf '/var/lib/etcd\n' ;;
+        kubespray | kubeadm) printf '/var/lib/etcd\n' ;;
     esac
 }
 

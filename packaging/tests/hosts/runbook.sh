@@ -124,7 +124,7 @@ every_section_is_run() {
     headings=$(awk '/^##+ / { sub(/^#+ /, ""); heading = $0 } /^```sh$/ && !seen[heading]++ { print heading }' "$(installed_runbook)")
     assert test -n "$headings" || return 1
     while read -r heading; do
-        grep -qF "run_runbook '$heading'" "$lib_directory"/{runbook,platforms}.sh || fail "no scenario runs the section: $heading" || return 1
+        grep -qF "run_runbook '$heading'" "$lib_directory"/{runbook,kubeadm}.sh || fail "no scenario runs the section: $heading" || return 1
     done <<<"$headings"
 }
 

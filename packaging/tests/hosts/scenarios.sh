@@ -11,7 +11,7 @@
 scenario_install() {
     assert for_each_host install_agent && assert await_idle_cluster && assert exits_with 0 on_host host1 etcd-agent --check-config &&
         assert exits_with 0 on_host host1 etcd-health.sh && assert output_contains 'cluster is healthy' || return 1
-    [ "${#cluster_hosts[@]}" = 1 ] || assert exits_with 0 ctl host1 rolling-restart --dry-run
+    [ "${#cluster_hosts[@]}" = 1 ] || [ "$cluster_layout" = kubeadm ] || assert exits_with 0 ctl host1 rolling-restart --dry-run
 }
 
 scenario_least_privilege() {

@@ -8,7 +8,7 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END_OF_USAGE'
-usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N] [--runtime native|jvm]
+usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout NAME] [--hosts N] [--runtime native|jvm]
                                           [--release NAME] [--all | --suite NAME | SCENARIO…]
 
 Boots hosts with a real systemd and one etcd member each, installs the package built by packaging/package.sh, and
@@ -16,15 +16,17 @@ runs scenarios in sequence under continuous write load. Requires root on Debian.
 network namespaces and cleans up after itself, so runs can be concurrent.
 
 By default, runs the short scenarios in scenarios.sh (about 5 minutes). With the Kubespray layout, runs only the
-layout-dependent scenarios, even with --all (about 3 minutes). The installation scenario always runs first.
+layout-dependent scenarios, even with --all (about 3 minutes). With the kubeadm layout, runs those in kubeadm.sh.
+The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
                    procedures, advice, incidents, evidence, quiet, large_database, packages, ansible, remote,
                    runbook or platforms; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
-  --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
-  --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
+  --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image, or 3.6 for kubeadm
+  --layout NAME    set up etcd like Debian's package (debian, the default), like Kubespray (kubespray), or as a
+                   static pod under a kubelet (kubeadm), which needs micromamba
   --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership and security; the default is 3
   --runtime NAME   install etcd-agent (native) or etcd-agent-jvm (jvm); the default is native if a JDK 25 is installed
   --release NAME   bookworm (systemd 252, the default), trixie (257, with Docker and Podman) or bullseye (247)
@@ -63,6 +65,7 @@ all_scenarios() {
     scenarios_in upgrade.sh
     scenarios_in procedures.sh
     scenarios_in platforms.sh
+    scenarios_in kubeadm.sh
     scenarios_in scenarios.sh | tail -n 1
 }
 
@@ -73,6 +76,9 @@ selected_scenarios() {
     elif [ -n "$suite" ]; then
         echo install
         scenarios_in "$suite.sh"
+    elif [ "$1" = kubeadm ]; then
+        echo install
+        scenarios_in kubeadm.sh
     elif [ "$1" = kubespray ]; then
         all_scenarios | grep -Fx -e install -e least_privilege -e rolling_restart_under_load \
             -e recover_rolled_back_member -e rebuild_from_last_disk -e advice_rollback_with_restarts_outside_unit
@@ -130,6 +136,7 @@ print_host_state() {
         log "    === $name"
         on_host "$name" systemctl status etcd etcd-agent etcd-agent-rescue.timer --no-pager -n 0 2>&1 | grep -E '●|Active|Status' >&2
         on_host "$name" journalctl --no-pager -o short-precise -n 15 -u etcd-agent | cut -c1-240 >&2
+        [ "$layout" != kubeadm ] || on_host "$name" sh -c 'tail -n 5 /var/log/pods/kube-system_etcd-*/etcd/*.log' | cut -c1-240 >&2
     done
 }
 
@@ -144,7 +151,7 @@ recreate_hosts() {
 }
 
 main() {
-    local version=3.4 layout=debian count=3 limit=40 all='' suite='' names=() name selected start_time=$SECONDS
+    local version='' layout=debian count=3 limit=40 all='' suite='' names=() name selected start_time=$SECONDS
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -167,8 +174,9 @@ main() {
             *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
-    [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
+    [[ $count = [13-5] && $layout = @(debian|kubespray|kubeadm) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
         $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|quiet|packages|ansible|remote|runbook|platforms) ]] || { usage >&2; exit 2; }
+    if [ "$layout" = kubeadm ]; then version=${version:-3.6}; else version=${version:-3.4}; fi
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
