@@ -9,9 +9,14 @@
   changed_when: false
   check_mode: false
 
+- name: Look for kubeadm's static pod
+  ansible.builtin.stat:
+    path: /etc/kubernetes/manifests/etcd.yaml
+  register: etcd_agent_manifest
+
 - name: Check that etcd is installed
   ansible.builtin.assert:
-    that: "'LoadState=loaded' in etcd_agent_unit.stdout_lines"
+    that: "'LoadState=loaded' in etcd_agent_unit.stdout_lines or etcd_agent_manifest.stat.exists"
     fail_msg: The etcd unit was not found or cannot be loaded. Install etcd first, or add ETCD_AGENT_UNIT to etcd_agent_settings.
     quiet: true
 

@@ -18,6 +18,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs the shipped {@code etcd-agent-adapt} with a temporary root directory and a fake systemctl. */
@@ -94,6 +95,22 @@ class AdaptScriptTest {
 
         assertEquals(List.of(REHEARSAL_DROP_IN, SOCKET_DROP_IN, AGENT_DROP_IN), generatedFiles());
         assertTrue(read(AGENT_DROP_IN).contains("\nUser=root\n"), read(AGENT_DROP_IN));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"not-found, true", "masked, true", "loaded, false"})
+    void adapt_kubeadmManifest_isUsedUnlessUnitCanRun(String loadState, boolean staticPod) throws Exception {
+        Path manifest = Files.createDirectories(root.resolve("etc/kubernetes/manifests"))
+                .resolve("etcd.yaml");
+        Files.createFile(manifest);
+        unitProperties.put("LoadState", loadState);
+        assertTrue(adapt().stdout().contains(staticPod ? "static pod" : "ETCD_AGENT_UNIT=none"));
+
+        // As during an upgrade of the package while the member is being repaired.
+        Files.delete(manifest);
+        adapt();
+
+        assertEquals(staticPod, read(AGENT_DROP_IN).contains("\nEnvironment=ETCD_AGENT_UNIT=none\nUser=root\n"));
     }
 
     @Test

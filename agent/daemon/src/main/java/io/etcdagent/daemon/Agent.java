@@ -235,7 +235,9 @@ public final class Agent implements AutoCloseable {
         preflightMonitor = new PreflightMonitor(
                 this::rememberVolumes,
                 () -> runPreflight(latestView()),
-                () -> pendingRestart.check(cluster.health().runningUnit()),
+                () -> pendingRestart
+                        .check(cluster.health().runningUnit())
+                        .toView(host.identity().manualCommands()),
                 cluster::latestView,
                 time);
         evidence = new EvidenceMonitor(
@@ -372,7 +374,7 @@ public final class Agent implements AutoCloseable {
                 platform.network().newHttpClient(host.tls(), time::nanos),
                 cluster::latestView,
                 () -> cluster.health().latest().unit().map(UnitState::mainPid).orElse(0L),
-                host.unit()::memoryLimit,
+                host.unit(),
                 config.thresholds(),
                 platform.nodeCheckInterval(),
                 time);

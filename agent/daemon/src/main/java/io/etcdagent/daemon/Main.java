@@ -63,8 +63,8 @@ public final class Main {
 
             No configuration is needed on a typical host. The agent discovers the member's URL, certificates,
             name and directories from etcd's systemd unit (Environment=, EnvironmentFile=, ExecStart= flags
-            or --config-file) and from the running process, which takes precedence. Certificates are
-            reloaded when their files change.
+            or --config-file) and from the running process, which takes precedence, or else from the
+            manifest of kubeadm's static pod. Certificates are reloaded when their files change.
 
             Settings are environment variables. The service reads them from /etc/default/etcd-agent.
             """;
@@ -156,7 +156,7 @@ public final class Main {
         Path file = platform.defaultsFile();
         SettingValues values;
         try {
-            values = SettingValues.of(Map.of())
+            values = platform.adaptedSettings()
                     .overriddenBy(
                             Files.exists(file) ? EnvironmentFile.read(file, environment) : Map.of(), file.toString())
                     .overriddenBy(environment, "environment");

@@ -4,12 +4,12 @@ import io.etcdagent.daemon.api.watchdog.SystemdNotifier;
 import io.etcdagent.daemon.api.watchdog.Watchdog;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.Setting;
+import io.etcdagent.daemon.config.SettingValues;
 import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.nextstart.EtcdProcessInfo;
 import io.etcdagent.daemon.decision.nextstart.HostPreflight;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -18,22 +18,22 @@ import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
-import io.etcdagent.daemon.etcd.settings.EtcdProcesses;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.files.StateDirectory;
+import io.etcdagent.daemon.host.kubelet.EtcdProcesses;
+import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.DefinitionCache;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.HookType;
 import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.SystemdHooks;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.host.systemd.UnmanagedUnit;
 import io.etcdagent.daemon.host.systemd.UnprivilegedCheck;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
@@ -46,10 +46,12 @@ import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 
@@ -61,6 +63,8 @@ public class Platform {
 
     private static final UnitName RESCUE_TIMER = new UnitName("etcd-agent-rescue.timer");
     private static final Path PROC = Path.of("/proc");
+    private static final Path POD_LOGS = Path.of("/var/log/pods");
+    private static final Path ADAPTED_DROP_IN = Path.of("/etc/systemd/system/etcd-agent.service.d/10-etcd.conf");
     private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
@@ -72,6 +76,15 @@ public class Platform {
     /** Returns the environment file of the agent's service. */
     Path defaultsFile() {
         return Path.of("/etc/default/etcd-agent");
+    }
+
+    /** Returns what etcd-agent-adapt has set for the service. A check that is run by hand does not inherit that. */
+    SettingValues adaptedSettings() throws IOException {
+        String unit = Setting.UNIT.variable();
+        boolean staticPod = Files.isReadable(ADAPTED_DROP_IN)
+                && Files.readAllLines(ADAPTED_DROP_IN).contains("Environment=" + unit + "=none");
+        return SettingValues.of(Map.of())
+                .overriddenBy(staticPod ? Map.of(unit, "none") : Map.of(), ADAPTED_DROP_IN.toString());
     }
 
     /** Returns the path of the cluster key, which authenticates rollouts that run a hook. */
@@ -127,12 +140,6 @@ public class Platform {
      * @param sandboxedPaths the directories that the sandbox may hide from this process
      */
     protected Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
-        if (config.deployment().unit().isEmpty()) {
-            return cluster -> new PreflightReport(List.of(new PreflightFinding(
-                    PreflightFinding.Kind.NOT_CHECKED,
-                    "Without a unit, etcd's next start is not checked.",
-                    List.of())));
-        }
         return new HostPreflight(
                 () -> readNextStart(config.deployment()),
                 config.stateDirectory(),
@@ -152,7 +159,7 @@ public class Platform {
         return config.deployment()
                 .unit()
                 .<EtcdUnit>map(unit -> new SystemdUnit(unit, RESCUE_TIMER))
-                .orElseGet(() -> new UnmanagedUnit(new EtcdProcesses(PROC)::find));
+                .orElseGet(() -> new StaticPod(ManualCommands.MANIFEST, POD_LOGS, new EtcdProcesses(PROC), time()));
     }
 
     /** Tries what the agent needs to do: to control etcd's unit, and to read its own keys. */
@@ -195,7 +202,7 @@ public class Platform {
 
     /** Returns the kind of unit that runs etcd, as reported by the API. */
     String unitKind(AgentConfig config) {
-        return config.deployment().unit().isPresent() ? "systemd" : NodeIdentity.NO_UNIT;
+        return config.deployment().unit().isPresent() ? "systemd" : "none";
     }
 
     /**

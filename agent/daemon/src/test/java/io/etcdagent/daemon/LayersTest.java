@@ -73,6 +73,7 @@ class LayersTest {
             "etcd.keyspace",
             "etcd.client",
             "host.certificates",
+            "host.kubelet",
             "host.systemd",
             "host.files",
             "host.time");

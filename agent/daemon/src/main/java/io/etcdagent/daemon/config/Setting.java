@@ -13,7 +13,9 @@ public enum Setting {
     KEY("", "Private key of the client certificate (PEM)."),
     ETCD_USER("", "User name for etcd authentication. If unset, etcd uses the client certificate's CN."),
     ETCD_PASSWORD_FILE("", "File whose first line is the password of that user. Must not be world-readable."),
-    UNIT("etcd.service", "The systemd unit that runs etcd. With 'none', the agent never stops or starts etcd."),
+    UNIT(
+            "etcd.service",
+            "The systemd unit that runs etcd. With 'none', which is detected for kubeadm, the agent never stops or starts etcd."),
     ETCD_COMMAND(
             "",
             "If etcd runs in a container: the path of a copy of its binary on this host, followed by the flags that the"

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
@@ -60,15 +61,20 @@ public final class GateCheck {
     /** Returns a failed gate if the operation stops or starts etcd, and the agent cannot do that. */
     Optional<GateView> checkControl(OperationKind kind) {
         try {
-            // The jobs that the guard permits are run by other programs.
-            if (!kind.leavesEtcdRunning() && kind != OperationKind.GUARD && kind != OperationKind.REBOOT_LOCK) {
+            // The jobs that the guard permits are run by other programs, but only a start ends their maintenance.
+            boolean guarded = (kind == OperationKind.GUARD || kind == OperationKind.REBOOT_LOCK)
+                    && !localEtcd.unit().manualCommands().isStaticPod();
+            if (!kind.leavesEtcdRunning() && !guarded) {
                 localEtcd.unit().checkControl();
             }
             return Optional.empty();
         } catch (UnitException e) {
             return Optional.of(
                     e.kind() == UnitException.Kind.UNMANAGED
-                            ? GateView.fail(GateId.UNIT_STATE, e.getMessage() + ".")
+                            ? GateView.fail(
+                                    GateId.UNIT_STATE,
+                                    e.getMessage() + ".",
+                                    NextStep.manual("See " + ManualCommands.KUBEADM_GUIDE))
                             : GateView.fail(
                                     GateId.UNIT_STATE,
                                     "The agent cannot stop or start etcd: " + e.getMessage() + ".",

@@ -396,6 +396,9 @@ public final class Guard {
                     notice.summary() + " " + describeCause(notice),
                     "Fix the cause, then repeat the command. For details: etcd-agentctl gates");
         }
+        if (localEtcd.unit().manualCommands().isStaticPod()) {
+            return check(CheckState.OK, "There is no guard for a static pod.", null);
+        }
         return localEtcd.unit().isGuarded()
                 ? check(CheckState.OK, "The guard is enabled.", null)
                 : check(

@@ -147,6 +147,7 @@ final class SimulatedPlatform extends Platform {
                         List.of(path(SimulatedDisk.UNIT_FILE)),
                         List.of(path(SimulatedDisk.SETTINGS_FILE)),
                         Optional.empty(),
+                        Optional.empty(),
                         Optional.empty()),
                 Optional.empty(),
                 false,

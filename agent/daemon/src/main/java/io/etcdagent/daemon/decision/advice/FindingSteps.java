@@ -42,7 +42,10 @@ public final class FindingSteps {
      */
     public static List<NextStep> of(
             Finding finding, ClusterView cluster, ManualCommands commands, Optional<LocalMember> config) {
-        return new FindingSteps(finding, cluster, commands, config).steps();
+        List<NextStep> steps = new FindingSteps(finding, cluster, commands, config).steps();
+        return commands.isStaticPod()
+                ? steps.stream().map(StaticPodSteps::withEtcdctl).toList()
+                : steps;
     }
 
     /** Returns the step of an action that another host can recommend, because its command has no arguments. */
@@ -57,7 +60,6 @@ public final class FindingSteps {
     }
 
     private List<NextStep> steps() {
-        String unit = ShellWords.quote(commands.unit());
         return switch (finding.symptom()) {
             case DOWN ->
                 List.of(there(of(finding.action()).orElse(NextStep.findCause().withPurpose("To see the fix"))));
@@ -66,7 +68,7 @@ public final class FindingSteps {
                         .withPurpose("To add it again, or to retire it")
                         .on(finding.source().host().stream().toList())
                         .optional());
-            case FROZEN -> List.of(there("To resume it", "systemctl kill -s CONT " + unit));
+            case FROZEN -> List.of(there("To resume it", commands.resume()));
             case DISK_HUNG ->
                 List.of(there("etcd resumes when its disk does. To see the kernel's errors", "dmesg -T | tail -50"));
             case DIVERGED -> List.of(there(NextStep.findCause().withPurpose("To see how to replace its data")));
@@ -79,9 +81,7 @@ public final class FindingSteps {
                         "Correct the setting, and restart etcd. To see where it is set", "etcd-agent --check-config"));
             case CHANGED -> List.of(there(NextStep.findCause().withPurpose("To see the change and etcd's error")));
             case REJECTS_CONNECTIONS ->
-                List.of(there(
-                        "Correct the side that connects. To see its address",
-                        "journalctl -u " + unit + " -n 5 -g rejected"));
+                List.of(there("Correct the side that connects. To see its address", commands.searchLog("rejected")));
             case REPEATED_WARNING -> List.of(there("To read etcd's log", commands.log()));
             case FAILING_REQUESTS ->
                 List.of(NextStep.manual("Find the client that logs this error, and correct its requests"));
@@ -100,7 +100,11 @@ public final class FindingSteps {
                                 "for host in " + peerHosts() + "; do ping -c 3 -s 4000 $host; done")));
             case CERTIFICATE_UNUSABLE ->
                 List.of(fixFiles("Install a certificate and its key that etcd's user can read"));
-            case CERTIFICATE_EXPIRED -> List.of(fixFiles("Check the clocks, then renew the certificate"));
+            case CERTIFICATE_EXPIRED ->
+                List.of(
+                        commands.isStaticPod()
+                                ? there(StaticPodSteps.RENEW_CERTIFICATES)
+                                : fixFiles("Check the clocks, then renew the certificate"));
             case CERTIFICATE_NAMES ->
                 List.of(fixFiles("Install a certificate that was issued for the member's address"));
             case CERTIFICATE_AUTHORITY, CERTIFICATE_REJECTED ->
@@ -127,14 +131,17 @@ public final class FindingSteps {
                         finding.detail().equals("oom-kill")
                                 ? "Raise MemoryMax= or add memory. To see the exits"
                                 : "To see why it exited",
-                        "journalctl -u " + unit + " -b -g 'exited|killed|result|panic|fatal'"));
+                        commands.searchLog("exited|killed|result|panic|fatal")));
             case SLOW_DISK -> moveLeaderAnd(there("To see what else uses the disk", "iostat -x 5 3; pidstat -d 5 3"));
             case CPU_STARVED ->
                 moveLeaderAnd(there(
                         "To see what else uses the CPUs, and etcd's limit",
-                        "top -b -n 1 | head -15; systemctl show -p CPUQuotaPerSecUSec " + unit));
-            case OVERLOADED ->
-                List.of(there("To see the expensive requests", "journalctl -u " + unit + " -n 20 -g 'took too long'"));
+                        "top -b -n 1 | head -15; "
+                                + (commands.isStaticPod()
+                                        ? commands.settings()
+                                        : "systemctl show -p CPUQuotaPerSecUSec "
+                                                + ShellWords.quote(commands.unit()))));
+            case OVERLOADED -> List.of(there("To see the expensive requests", commands.searchLog("took too long")));
             case SLOW_NETWORK ->
                 moveLeaderAnd(at(
                         List.of(finding.member()),
@@ -147,7 +154,9 @@ public final class FindingSteps {
             case ELECTIONS ->
                 List.of(NextStep.manual("Check the network, and that election-timeout is ten round trips or more"));
             case MEMORY ->
-                List.of(there("Raise the limit or reduce the load. To see the limit", "systemctl status " + unit));
+                List.of(there(
+                        "Raise the limit or reduce the load. To see the limit",
+                        commands.isStaticPod() ? commands.settings() : commands.status()));
             case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
                 finding.isReported() ? List.of(there("To see the fix", "etcd-agentctl health")) : List.of();
         };
@@ -159,7 +168,9 @@ public final class FindingSteps {
                 ? List.of(check)
                 : List.of(
                         check,
-                        there("Once they are corrected", "etcd-agentctl restart")
+                        there(
+                                        "Once they are corrected",
+                                        commands.isStaticPod() ? commands.restart() : "etcd-agentctl restart")
                                 .optional());
     }
 

@@ -10,7 +10,6 @@ import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
@@ -140,7 +139,7 @@ final class PeerUrlPlanner {
 
     private boolean needsRestart() {
         if ((!isServing() && state.process() != ProcessState.RUNNING)
-                || state.host().node().unitKind().equals(NodeIdentity.NO_UNIT)) {
+                || state.host().node().manualCommands().isStaticPod()) {
             return false;
         }
         // If the settings of the running etcd are unknown, only its listed port shows whether it has moved.

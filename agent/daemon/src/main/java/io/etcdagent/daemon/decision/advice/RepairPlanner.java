@@ -23,7 +23,6 @@ import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.GateId;
@@ -63,7 +62,6 @@ public final class RepairPlanner {
     /** The situations, in the order in which they are attended to. */
     enum Row {
         OPERATION_RUNNING(RepairPlanner::isOperating, RepairPlanner::await),
-        NO_UNIT(RepairPlanner::needsUnit, RepairPlanner::repairWithoutAgent),
         SPLIT(planner -> planner.state.cluster().isSplit(), RepairPlanner::chooseCluster),
         RESTORED_CLUSTER(RepairPlanner::runsRestoredCluster, RepairPlanner::acceptRestore),
         BLOCKING_REMEDY(planner -> planner.hasRemedy(Urgency.BLOCKING), RepairPlanner::fixHost),
@@ -109,7 +107,6 @@ public final class RepairPlanner {
     /** These situations are more urgent than a change, or show that it is part of a procedure. */
     private static final Set<Row> WITHOUT_UNDO = Set.of(
             Row.OPERATION_RUNNING,
-            Row.NO_UNIT,
             Row.SPLIT,
             Row.RESTORED_CLUSTER,
             Row.NOT_EXAMINED,
@@ -139,6 +136,13 @@ public final class RepairPlanner {
 
     /** Returns the plan, which has no steps if there is nothing to do. */
     public static Plan plan(Assessment state, GatePreview gates) {
+        Plan plan = choosePlan(state, gates);
+        return state.host().node().manualCommands().isStaticPod()
+                ? StaticPodSteps.respell(plan, state, gates.unit())
+                : plan;
+    }
+
+    private static Plan choosePlan(Assessment state, GatePreview gates) {
         RepairPlanner planner = new RepairPlanner(state, gates);
         Selection selection = planner.select();
         Plan plan = selection.plan();
@@ -205,23 +209,6 @@ public final class RepairPlanner {
         return down.isEmpty() || target.quorum() != Quorum.SERVING
                 ? wait
                 : askHosts("The agent may be waiting for other members. To find the cause", down);
-    }
-
-    /** Returns whether the later rows would stop or start an etcd that has no unit. */
-    private boolean needsUnit() {
-        if (!state.host().node().unitKind().equals(NodeIdentity.NO_UNIT)) {
-            return false;
-        }
-        boolean fixable = state.process() != ProcessState.UNKNOWN
-                && (hasRemedy(Urgency.BLOCKING) || hasLocalFault() || hasSlowLeader());
-        return state.cluster().isSplit()
-                || (!fixable && !runsRestoredCluster() && (!isServing() || needsReplacement()));
-    }
-
-    private Plan repairWithoutAgent() {
-        return Plan.of(
-                RepairAction.FIX_MANUALLY,
-                new NextStep("The agent cannot repair an etcd without a unit. To read its log", commands.log()));
     }
 
     private boolean hasRemedy(Urgency urgency) {
@@ -348,7 +335,9 @@ public final class RepairPlanner {
     }
 
     private NextStep startUnit(String purpose) {
-        return new NextStep(purpose, "systemctl start --no-block " + ShellWords.quote(commands.unit()));
+        return commands.isStaticPod()
+                ? Steps.START.withPurpose(purpose)
+                : new NextStep(purpose, "systemctl start --no-block " + ShellWords.quote(commands.unit()));
     }
 
     /** Only a running peer keeps a member without data from bootstrapping a new cluster, and a rebuild stops it. */

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -98,14 +99,7 @@ final class UndoPlanner {
                             .withPurpose("The change was undone, but etcd still runs with it. "
                                     + apply.get().purpose()));
         }
-        List<ConfigItem> items = change.clues().items();
-        Plan plan = Plan.of(
-                        RepairAction.FIX_MANUALLY,
-                        NextStep.manual("Undo that change"
-                                + (items.contains(ConfigItem.UNIT)
-                                        ? ", and run systemctl daemon-reload"
-                                        : apply.isEmpty() ? "; etcd needs no restart" : "")))
-                .or(apply.map(NextStep::optional).stream().toList());
+        Plan plan = undo(apply);
         if (movesData()) {
             return plan.or(NextStep.manual("If the data was meant to move, move it there while etcd is stopped")
                             .optional())
@@ -126,10 +120,31 @@ final class UndoPlanner {
                 .toList());
     }
 
+    private Plan undo(Optional<NextStep> apply) {
+        List<ConfigItem> items = change.clues().items();
+        NextStart.Pod pod = state.host().pod().orElse(null);
+        if (pod != null && items.stream().allMatch(item -> item.namingSetting().isEmpty())) {
+            // The kubelet applies a manifest at once, so undoing the change is a restart.
+            return Plan.of(
+                    RepairAction.FIX_MANUALLY,
+                    isDown() || gates.stop().isEmpty() || canRestartWithoutGates()
+                            ? Steps.restoreManifest(pod, state.process() == ProcessState.SERVING)
+                            : NextStep.manual(
+                                    "Undo that change once the other members are healthy, because the kubelet then restarts etcd"));
+        }
+        return Plan.of(
+                        RepairAction.FIX_MANUALLY,
+                        NextStep.manual("Undo that change"
+                                + (items.contains(ConfigItem.UNIT)
+                                        ? ", and run systemctl daemon-reload"
+                                        : apply.isEmpty() ? "; etcd needs no restart" : "")))
+                .or(apply.map(NextStep::optional).stream().toList());
+    }
+
     /** Returns the step with which etcd picks up the former settings, if it needs one. */
     private Optional<NextStep> applyStep() {
         ManualCommands commands = state.host().node().manualCommands();
-        if (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP) {
+        if (isDown()) {
             // Its own gates judge the start, once the change is undone.
             return Optional.of(Steps.START.withPurpose("Then"));
         }
@@ -139,21 +154,29 @@ final class UndoPlanner {
         if (gates.stop().isEmpty()) {
             return Optional.of(new NextStep("Then", "etcd-agentctl restart"));
         }
-        // Members with the same change would wait for each other's gates. That is a reason to do without them only if
-        // the change has provably broken this member, and the quorum is not known to depend on it.
+        return Optional.of(
+                canRestartWithoutGates()
+                        ? new NextStep("Then, on one host at a time", commands.restart())
+                        : new NextStep(
+                                "Then, to see what still stands in the way of a restart", "etcd-agentctl gates"));
+    }
+
+    private boolean isDown() {
+        return state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP;
+    }
+
+    /**
+     * Members with the same change would wait for each other's gates. That is a reason to do without them only if the
+     * change has provably broken this member, and the quorum is not known to depend on it.
+     */
+    private boolean canRestartWithoutGates() {
         boolean broken = state.process() != ProcessState.SERVING
                 || cluster.findings().stream()
                         .anyMatch(finding -> finding.symptom().isOwnAddress() && !finding.isReported());
         boolean needed = cluster.quorum() == Quorum.SERVING
                 && RemainingQuorum.of(cluster).without(change.member()).answer() == Answer.NO;
-        return Optional.of(
-                broken
-                                && !needed
-                                && state.disruption()
-                                        .filter(record -> !state.isOwn(record))
-                                        .isEmpty()
-                        ? new NextStep("Then, on one host at a time", commands.restart())
-                        : new NextStep(
-                                "Then, to see what still stands in the way of a restart", "etcd-agentctl gates"));
+        return broken
+                && !needed
+                && state.disruption().filter(record -> !state.isOwn(record)).isEmpty();
     }
 }

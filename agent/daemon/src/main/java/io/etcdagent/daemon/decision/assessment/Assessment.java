@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
@@ -60,12 +61,14 @@ public record Assessment(
      * @param config etcd's settings, if they are readable
      * @param rebuildSource the local source that loses least; looked for only if there is no quorum
      * @param peerSettings those of etcd's next start, if the preflight could read them
+     * @param pod likewise, if etcd runs as a static pod
      */
     public record Host(
             NodeIdentity node,
             Optional<LocalMember> config,
             Optional<RebuildSource> rebuildSource,
-            Optional<PeerSettings> peerSettings) {}
+            Optional<PeerSettings> peerSettings,
+            Optional<NextStart.Pod> pod) {}
 
     public enum Membership {
         LISTED,

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.InvocationLog.Stage;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.LogLine;
@@ -150,7 +151,10 @@ final class ExitEvidence {
     }
 
     static ConditionResult changedSinceExit(Evidence evidence) {
-        if (evidence.unitStopped().isMet()) {
+        // The kubelet tries every change by itself, so a faulty manifest is why it has not.
+        PreflightReport preflight = evidence.context().preflight();
+        if (evidence.unitStopped().isMet()
+                || (preflight.pod().isPresent() && !preflight.restartBlockers().isEmpty())) {
             return ConditionResult.unmet(evidence.describeUnit());
         }
         return evidence.change()

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
@@ -70,6 +71,11 @@ public final class GatePreview {
         this.configured = configured;
         this.target = state.target();
         this.commands = state.host().node().manualCommands();
+    }
+
+    /** Returns the state of the unit on which the gates are judged, or empty if it is unreadable. */
+    public Optional<UnitState> unit() {
+        return observation.unit();
     }
 
     /** Judges a start by any means, including systemctl. */
@@ -163,7 +169,7 @@ public final class GatePreview {
 
     private List<GateView> removalGates(List<Gate<RemovalContext>> gates, Member member) {
         RemovalContext context = new RemovalContext(
-                target, member.id().hex(), FREE_LOCK, record(record -> record.isFor(member)), commands.unit());
+                target, member.id().hex(), FREE_LOCK, record(record -> record.isFor(member)), commands);
         return Gate.check(gates, context, Set.of());
     }
 

@@ -37,7 +37,7 @@ public final class RemovalGates {
     public static final List<Gate<RemovalContext>> REMOVE = List.of(
             hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, RemovalGates::remoteMemberIdentified),
-            hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.unit()))),
+            hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.commands()))),
             soft(GateId.HOST_LOST, context -> context.evaluate(RemovalGates::hostLost)),
             hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluate(RemovalGates::remainingQuorum)),
             hard(GateId.NO_ALARM, context -> context.evaluate(others -> acceptsWrites(others.cluster()))),
@@ -65,18 +65,13 @@ public final class RemovalGates {
      *
      * @param nameOrId the member to remove
      * @param record the disruption record, which is treated as owned if it belongs to that member
-     * @param unit the name of etcd's unit, used in remedies
+     * @param commands those of this host, which the remedies assume for the others too
      */
     public record RemovalContext(
-            ClusterView cluster, String nameOrId, LockState lock, RecordState record, String unit) {
+            ClusterView cluster, String nameOrId, LockState lock, RecordState record, ManualCommands commands) {
 
         public static RemovalContext of(GateInput input, String nameOrId) {
-            return new RemovalContext(
-                    input.cluster(),
-                    nameOrId,
-                    input.lock(),
-                    input.record(),
-                    input.manualCommands().unit());
+            return new RemovalContext(input.cluster(), nameOrId, input.lock(), input.record(), input.manualCommands());
         }
 
         /** Evaluates a gate on the members that would remain, and fails if they cannot be determined. */
@@ -126,19 +121,31 @@ public final class RemovalGates {
     private static GateResult remoteMemberIdentified(RemovalContext context) {
         Optional<Member> member = findMember(context.cluster(), context.nameOrId());
         return member.isPresent() && member.equals(context.cluster().localMember())
-                ? fail(member.get().label() + " is the local member.", Steps.LEAVE.withPurpose("To remove it"))
+                ? fail(
+                        member.get().label() + " is the local member.",
+                        context.commands().isStaticPod()
+                                ? new NextStep(
+                                                "To remove it once it is stopped",
+                                                "etcd-agentctl remove "
+                                                        + member.get().id().hex())
+                                        .on(NextStep.Scope.HEALTHY_HOST)
+                                : Steps.LEAVE.withPurpose("To remove it"))
                 : memberIdentified(context);
     }
 
-    private static GateResult memberDead(OtherMembers others, String unit) {
+    private static GateResult memberDead(OtherMembers others, ManualCommands commands) {
         Member member = others.subject().orElseThrow();
         ClusterView cluster = others.cluster();
         if (cluster.liveness(member) != Liveness.ALIVE) {
             return pass(member.label() + " is not responding.");
         }
-        NextStep stopEtcd = new NextStep(
-                        "If that host has no agent",
-                        ManualCommands.systemd(unit).stop())
+        if (commands.isStaticPod()) {
+            return fail(
+                            member.label() + " is running.",
+                            new NextStep("To stop it", commands.stop()).on(member.hostName()))
+                    .withCause(GateId.MEMBER_IDENTIFIED);
+        }
+        NextStep stopEtcd = new NextStep("If that host has no agent", commands.stop())
                 .on(member.hostName())
                 .optional();
         if (cluster.status(member.id()).isEmpty()) {

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -16,6 +17,7 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.RepairAction;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -139,7 +141,10 @@ public final class ChangeTracker {
                 view.localId().flatMap(view::status).map(MemberStatus::version).orElse(""),
                 salt);
         if (!unwell) {
-            consider(setup, unit);
+            if (isUntriedManifest(nextStart)) {
+                return;
+            }
+            consider(setup, nextStart, unit);
             return;
         }
         List<Change> changes = new ArrayList<>(good.orElseThrow().findChanges(setup));
@@ -148,7 +153,7 @@ public final class ChangeTracker {
         boolean pending =
                 unit.mainPid() != 0 && pendingRestart.check(Optional.of(unit)).isPending();
         changes.removeIf(change -> (pending && !change.item().isOfEtcd())
-                || (change.item().equals(ConfigItem.BINARY) && hasClusterMovedOn(view)));
+                || (List.of(ConfigItem.BINARY, ConfigItem.IMAGE).contains(change.item()) && hasClusterMovedOn(view)));
         if (lasting && suspects.isEmpty()) {
             suspects = Optional.of(changes.stream().map(Change::item).collect(Collectors.toSet()));
         }
@@ -181,7 +186,7 @@ public final class ChangeTracker {
     }
 
     /** The first setup needs no probation, because it replaces nothing. */
-    private void consider(MemberSetup current, UnitState unit) {
+    private void consider(MemberSetup current, NextStart nextStart, UnitState unit) {
         MemberSetup saved = good.orElse(null);
         // A change that awaits a restart has not been tried.
         MemberSetup tried = saved != null
@@ -192,11 +197,34 @@ public final class ChangeTracker {
         if (tried.equals(saved)) {
             candidate = Optional.empty();
         } else if (saved == null || candidate.equals(Optional.of(tried))) {
+            if (tried.equals(current)) {
+                nextStart.sources().pod().ifPresent(ChangeTracker::saveManifest);
+            }
             good = Optional.of(tried);
             file.write(tried, "After a restart, the agent may not know what has changed.");
         } else {
             candidate = Optional.of(tried);
             nextReading = time.after(PROBATION);
+        }
+    }
+
+    /** A member that works says nothing about a manifest that the kubelet cannot run, or may have passed over. */
+    private static boolean isUntriedManifest(NextStart nextStart) {
+        return nextStart.sources().pod().isPresent()
+                && (!nextStart.errors().isEmpty()
+                        || !nextStart.sources().pod().get().copies().isEmpty()
+                        || nextStart
+                                .runningSettings()
+                                .filter(running -> !running.findChanges(nextStart.settings())
+                                        .isEmpty())
+                                .isPresent());
+    }
+
+    private static void saveManifest(NextStart.Pod pod) {
+        try {
+            new AtomicFile(pod.lastGood()).write(pod.text());
+        } catch (IOException e) {
+            log.warn("Cannot save a copy of {}: {}", pod.manifest(), e.toString());
         }
     }
 

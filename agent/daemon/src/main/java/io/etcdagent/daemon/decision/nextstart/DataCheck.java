@@ -41,7 +41,7 @@ final class DataCheck {
 
     private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
     private static final String MOVED_DATA_REMEDY =
-            "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop first";
+            "Revert data-dir and wal-dir. To move the data instead, stop the member first";
 
     private final AtomicFile lastWalDirectory;
     private final Volumes volumes;
@@ -157,9 +157,8 @@ final class DataCheck {
 
     private PreflightFinding notMounted(String mountPoint, NextStart nextStart) {
         // A running etcd would keep using the files that the mount hides.
-        String stop = nextStart.runningSettings().isPresent()
-                ? "systemctl stop " + ShellWords.quote(nextStart.unit()) + " && "
-                : "";
+        String stop =
+                nextStart.runningSettings().isPresent() ? nextStart.commands().stop() + " && " : "";
         return new PreflightFinding(
                 Kind.VOLUME_NOT_MOUNTED,
                 "etcd's data was on a volume at " + mountPoint + ", which is not mounted.",
@@ -277,7 +276,8 @@ final class DataCheck {
         String checkPath = CHECK_PATH_REMEDY
                 + (nextStart.isComplete()
                         ? ""
-                        : ". If the data was moved, run: systemctl start " + ShellWords.quote(nextStart.unit()));
+                        : ". If the data was moved, run: "
+                                + nextStart.commands().start());
         return new PreflightFinding(Kind.NO_DATA, message, checkPath);
     }
 

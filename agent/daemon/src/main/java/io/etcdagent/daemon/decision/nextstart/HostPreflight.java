@@ -110,8 +110,9 @@ public final class HostPreflight implements Preflight {
             NextStart nextStart = reader.read();
             lastDefinition = nextStart;
             // Runs first, because the data check may read the whole WAL, which would use up the deadline.
-            List<PreflightFinding> validation = checkWithEtcd(nextStart, cluster, deadline);
-            findings.addAll(checkUnit(nextStart));
+            NextStart.Pod pod = nextStart.sources().pod().orElse(null);
+            List<PreflightFinding> validation = pod == null ? checkWithEtcd(nextStart, cluster, deadline) : List.of();
+            findings.addAll(pod == null ? checkUnit(nextStart) : checkPod(pod, nextStart));
             findings.addAll(ForceNewClusterCheck.check(nextStart));
             findings.addAll(checkData(Optional.of(nextStart), cluster));
             if (nextStart.isComplete()) {
@@ -137,7 +138,11 @@ public final class HostPreflight implements Preflight {
             }
         }
         findings.addAll(checkCluster(cluster));
-        return new PreflightReport(findings, peerSettings);
+        return new PreflightReport(
+                findings,
+                peerSettings,
+                Optional.ofNullable(lastDefinition)
+                        .flatMap(last -> last.sources().pod()));
     }
 
     /** Returns what forbids a start in this cluster, whatever the state of the host. */
@@ -211,6 +216,28 @@ public final class HostPreflight implements Preflight {
         }
         nextStart.unreadableFiles().forEach(problem -> findings.add(notChecked(problem.message())));
         return findings;
+    }
+
+    /** etcd cannot validate the flags of a pod, because its binary is in the image. */
+    private static List<PreflightFinding> checkPod(NextStart.Pod pod, NextStart nextStart) {
+        NextStep fix = Files.exists(pod.lastGood())
+                ? Steps.restoreManifest(pod, nextStart.runningSettings().isPresent())
+                : NextStep.manual("Correct " + pod.manifest());
+        Stream<PreflightFinding> copies = pod.copies().stream()
+                .map(copy -> new PreflightFinding(
+                        Kind.STRAY_MANIFEST,
+                        "The kubelet may run " + ShellWords.quote(copy) + " in place of " + pod.manifest()
+                                + ", because it reads files of any extension.",
+                        List.of(new NextStep(
+                                "To move it, which restarts etcd, on one host at a time",
+                                "mv --backup=numbered " + ShellWords.quote(copy) + " "
+                                        + (Files.exists(pod.manifest()) ? "/etc/kubernetes/" : pod.manifest())))));
+        return Stream.concat(
+                        nextStart.errors().stream()
+                                .map(error -> new PreflightFinding(
+                                        Kind.SETTINGS_REJECTED, error.message() + ".", List.of(fix))),
+                        copies)
+                .toList();
     }
 
     private static PreflightFinding notChecked(String reason) {

@@ -27,7 +27,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a member runs with: its settings and environment, its unit, its binary, and the files that the settings name. It
+ * What a member runs with: its settings and environment, its unit and binary or its manifest, and the files that the settings name. It
  * is the content of {@code last-good.json}, and has no secrets: a value that could be one is only a salted digest.
  *
  * @param etcdVersion empty if etcd did not respond
@@ -89,7 +89,23 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         for (Path file : nextStart.sources().unitFiles()) {
             setup.addFile(ConfigItem.UNIT.key() + file, ConfigItem.UNIT, file);
         }
-        setup.addFile(ConfigItem.BINARY.key(), ConfigItem.BINARY, nextStart.program());
+        NextStart.Pod pod = nextStart.sources().pod().orElse(null);
+        if (pod == null) {
+            setup.addFile(ConfigItem.BINARY.key(), ConfigItem.BINARY, nextStart.program());
+        } else {
+            setup.add(
+                    ConfigItem.MANIFEST.key(),
+                    ConfigItem.MANIFEST,
+                    pod.manifest().toString(),
+                    "",
+                    pod.text());
+            setup.add(
+                    ConfigItem.IMAGE.key(),
+                    ConfigItem.IMAGE,
+                    "The image in " + pod.manifest(),
+                    quote(pod.image()),
+                    pod.image());
+        }
         return setup;
     }
 
@@ -101,9 +117,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         boolean printable = EtcdSettings.isPrintable(name);
         ConfigItem item = ConfigItem.setting(name);
         add(item.key(), item, setting.source(), printable ? quote(setting.value()) : "", setting.value());
-        if (printable
-                && name.matches(".*-(?:file|dir)")
-                && setting.value().lines().count() == 1) {
+        if (printable && EtcdSettings.isPath(name) && setting.value().lines().count() == 1) {
             ConfigItem file = ConfigItem.fileOf(name);
             Path path = settings.path(name).orElseThrow().value();
             // Whether there is data is a question of its own.
@@ -192,9 +206,18 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
                 if (!unitHasSetting) {
                     changes.add(new Change(item, describeFile(before, after)));
                 }
+            } else if (item.equals(ConfigItem.MANIFEST)) {
+                changes.add(new Change(item, describeFile(before, after)));
             } else {
                 changes.add(new Change(item, describeSetting(before, after)));
             }
+        }
+        // A pod's settings and its image are parts of its manifest.
+        if (changes.stream()
+                        .filter(change -> change.item().namingSetting().isEmpty())
+                        .count()
+                > 1) {
+            changes.removeIf(change -> change.item().equals(ConfigItem.MANIFEST));
         }
         return changes;
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
@@ -46,7 +47,7 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
                         .orElse("etcd is running with the current binary, settings and CA files.");
     }
 
-    CheckView toView() {
+    public CheckView toView(ManualCommands commands) {
         CheckState state = isPending() || reloadNeeded
                 ? CheckState.WARNING
                 : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
@@ -59,15 +60,19 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
                 "count",
                 "etcd applies changes to its binary, settings and CA files only when it starts, which may be after a"
                         + " crash or a reboot.",
-                remedy());
+                remedy(commands));
     }
 
-    private @Nullable String remedy() {
+    private @Nullable String remedy(ManualCommands commands) {
         if (reloadNeeded) {
             return RELOAD.purpose() + ": " + RELOAD.command();
         }
-        return isPending()
-                ? "Restart the members that have changed: etcd-agentctl rolling-restart --if-required"
-                : null;
+        if (!isPending()) {
+            return null;
+        }
+        return commands.isStaticPod()
+                ? "The kubelet applies a changed manifest by itself. Otherwise, on one healthy host at a time: "
+                        + commands.restart()
+                : "Restart the members that have changed: etcd-agentctl rolling-restart --if-required";
     }
 }

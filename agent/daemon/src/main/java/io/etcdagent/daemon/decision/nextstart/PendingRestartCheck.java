@@ -157,8 +157,8 @@ public final class PendingRestartCheck {
     }
 
     private Optional<Path> findReplacedBinary(EtcdProcessInfo process, NextStart nextStart) throws IOException {
-        if (nextStart.runningSettings().isEmpty()) {
-            // The main process is not etcd.
+        if (nextStart.runningSettings().isEmpty() || nextStart.sources().pod().isPresent()) {
+            // The main process is not etcd, or its program is not on this host.
             return Optional.empty();
         }
         Path program = nextStart.sources().wrapper().isEmpty() ? nextStart.program() : process.executablePath();
@@ -206,6 +206,7 @@ public final class PendingRestartCheck {
 
         List<Path> files = new ArrayList<>(nextStart.wrapperScripts());
         if (nextStart.sources().wrapper().isEmpty()
+                && nextStart.sources().pod().isEmpty()
                 && nextStart.runningSettings().isEmpty()) {
             files.add(nextStart.program());
         }

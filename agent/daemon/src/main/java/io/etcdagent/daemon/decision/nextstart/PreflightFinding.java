@@ -52,6 +52,7 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         HOST_COMMAND_REJECTED(Severity.PREDICTED),
         INVALID_CERTIFICATE(Severity.PREDICTED),
         NO_DATABASE(Severity.PREDICTED),
+        STRAY_MANIFEST(Severity.PREDICTED),
         PEER_URL_MISMATCH(Severity.PREDICTED),
         IGNORED_SETTINGS(Severity.WARNING),
         /** The host command cannot stand in for the unit's etcd. Blocks only the operations that replace data. */

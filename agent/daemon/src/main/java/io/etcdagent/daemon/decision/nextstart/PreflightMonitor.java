@@ -45,7 +45,7 @@ public final class PreflightMonitor implements AutoCloseable {
 
     private final Runnable rememberVolumes;
     private final Supplier<PreflightReport> preflight;
-    private final Supplier<PendingRestart> pendingRestart;
+    private final Supplier<CheckView> pendingRestart;
     private final Supplier<ClusterView> cluster;
     private final Time time;
     private final Loop loop;
@@ -68,7 +68,7 @@ public final class PreflightMonitor implements AutoCloseable {
     public PreflightMonitor(
             Runnable rememberVolumes,
             Supplier<PreflightReport> preflight,
-            Supplier<PendingRestart> pendingRestart,
+            Supplier<CheckView> pendingRestart,
             Supplier<ClusterView> cluster,
             Time time) {
         this.rememberVolumes = rememberVolumes;
@@ -94,7 +94,7 @@ public final class PreflightMonitor implements AutoCloseable {
         }
         // Check for a pending restart first. After a change, the preflight runs etcd, which may exceed the caller's
         // timeout.
-        pendingRestartCheck = pendingRestart.get().toView();
+        pendingRestartCheck = pendingRestart.get();
         latestReport = preflight.get();
         CheckView view = toView(latestReport, cluster.get());
         preflightCheck = view;

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.util.Comparator;
 import java.util.List;
@@ -14,8 +15,10 @@ import java.util.stream.Collectors;
  *
  * @param findings the findings, most severe first
  * @param peerSettings the peer settings of the next start, or empty if they are unknown or not set
+ * @param pod the static pod that was checked, if etcd runs as one
  */
-public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSettings> peerSettings) {
+public record PreflightReport(
+        List<PreflightFinding> findings, Optional<PeerSettings> peerSettings, Optional<NextStart.Pod> pod) {
 
     /** The ID of the health check that shows a report. */
     public static final String CHECK_ID = CheckView.PREFLIGHT;
@@ -30,7 +33,7 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
     }
 
     public PreflightReport(List<PreflightFinding> findings) {
-        this(findings, Optional.empty());
+        this(findings, Optional.empty(), Optional.empty());
     }
 
     /** Returns the findings that prove that the next start is harmful or that etcd will exit at startup. */
@@ -45,10 +48,13 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
 
     /** Returns the messages of the given blockers or, if there are none, of all findings. */
     public String summary(List<PreflightFinding> blockers) {
-        return findings.isEmpty() && blockers.isEmpty()
-                ? "etcd's configuration, version, certificates and data are valid."
-                : (blockers.isEmpty() ? findings : blockers)
-                        .stream().map(PreflightFinding::message).collect(Collectors.joining(" "));
+        if (findings.isEmpty() && blockers.isEmpty()) {
+            return pod.isPresent()
+                    ? "etcd's certificates and data are valid. The flags and the image of a pod are not checked."
+                    : "etcd's configuration, version, certificates and data are valid.";
+        }
+        return (blockers.isEmpty() ? findings : blockers)
+                .stream().map(PreflightFinding::message).collect(Collectors.joining(" "));
     }
 
     /** Joins the remedies of the findings, without a final period. */
@@ -62,7 +68,8 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
                 findings.stream()
                         .filter(finding -> !kinds.contains(finding.kind()))
                         .toList(),
-                peerSettings);
+                peerSettings,
+                pod);
     }
 
     public boolean has(Kind kind) {

@@ -4,6 +4,8 @@ import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.protocol.NextStep;
@@ -82,6 +84,22 @@ public final class Steps {
                 "etcd-agentctl rebuild"
                         + backup.map(file -> " --backup " + ShellWords.quote(file))
                                 .orElse(""));
+    }
+
+    /**
+     * Returns the step that puts back the manifest with which the member last worked, and keeps the current one.
+     *
+     * @param serving whether the member serves, so that the kubelet needs no help to apply a manifest
+     */
+    public static NextStep restoreManifest(NextStart.Pod pod, boolean serving) {
+        String purpose = "To put back the manifest with which the member last worked";
+        String copy = "cp " + pod.manifest() + " /etc/kubernetes/etcd.yaml.failed && cp "
+                + ShellWords.quote(pod.lastGood()) + " " + pod.manifest();
+        return serving
+                ? new NextStep(purpose, copy)
+                : new NextStep(
+                        purpose + ", and restart the kubelet and the API server",
+                        copy + " && { " + ManualCommands.STATIC_POD.start() + "; }");
     }
 
     /** Returns the step with the option that only shows what it would do, and what it would cost. */

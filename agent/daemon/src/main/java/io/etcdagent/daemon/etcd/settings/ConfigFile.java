@@ -16,14 +16,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.snakeyaml.engine.v2.api.DumpSettings;
-import org.snakeyaml.engine.v2.api.Load;
 import org.snakeyaml.engine.v2.api.LoadSettings;
 import org.snakeyaml.engine.v2.api.lowlevel.Compose;
 import org.snakeyaml.engine.v2.api.lowlevel.Present;
 import org.snakeyaml.engine.v2.api.lowlevel.Serialize;
 import org.snakeyaml.engine.v2.common.FlowStyle;
-import org.snakeyaml.engine.v2.exceptions.MarkedYamlEngineException;
-import org.snakeyaml.engine.v2.exceptions.YamlEngineException;
 import org.snakeyaml.engine.v2.nodes.MappingNode;
 import org.snakeyaml.engine.v2.nodes.Node;
 import org.snakeyaml.engine.v2.nodes.NodeTuple;
@@ -60,30 +57,13 @@ public record ConfigFile(
      * @throws IOException if the file is unreadable or not valid YAML
      */
     static ConfigFile read(Path file) throws IOException {
-        // As in etcd, the last of several duplicate keys wins.
-        LoadSettings loadSettings = LoadSettings.builder()
-                .setLabel(file.toString())
-                .setAllowDuplicateKeys(true)
-                .build();
         ConfigFile config = new ConfigFile(
                 file, SafeFiles.readString(file), new LinkedHashMap<>(), new ArrayList<>(), new ArrayList<>());
-        try {
-            if (new Load(loadSettings).loadFromString(config.text) instanceof Map<?, ?> content) {
-                // etcd matches keys case-insensitively and applies them in sorted order.
-                Map<String, Object> sorted = new TreeMap<>();
-                content.forEach((key, value) -> sorted.put(String.valueOf(key), value));
-                sorted.forEach((key, value) -> config.addEntry(key.toLowerCase(Locale.ROOT), value));
-            }
-            return config;
-        } catch (YamlEngineException e) {
-            // The parser's message is omitted, because it quotes the file, which may contain a password.
-            String location = e instanceof MarkedYamlEngineException marked
-                    ? marked.getProblemMark()
-                            .map(mark -> " (line " + (mark.getLine() + 1) + ")")
-                            .orElse("")
-                    : "";
-            throw new IOException(file + " is not valid YAML" + location);
-        }
+        // etcd matches keys case-insensitively and applies them in sorted order.
+        Map<String, Object> sorted = new TreeMap<>();
+        Yaml.load(config.text, file.toString()).forEach((key, value) -> sorted.put(String.valueOf(key), value));
+        sorted.forEach((key, value) -> config.addEntry(key.toLowerCase(Locale.ROOT), value));
+        return config;
     }
 
     private void addEntry(String key, Object value) {

@@ -8,7 +8,7 @@ import java.util.Optional;
 /**
  * How etcd runs on this host, according to the agent's settings.
  *
- * @param unit the service that runs etcd; empty if something else does, such as the kubelet
+ * @param unit the service that runs etcd; empty for a static pod, or anything else that systemd does not run
  * @param hostCommand a program on this host and its arguments, which are equivalent to the etcd that the unit runs in a
  *     container; empty if the unit's own command is used
  * @param stateDirectory where the agent remembers the {@linkplain LastRun last run} of etcd

@@ -5,9 +5,9 @@ import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.SettingsFiles.Gap;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.host.systemd.UnmanagedUnit;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.SystemdException;
@@ -64,26 +64,16 @@ public final class EtcdDiscovery {
         }
     }
 
-    /** Discovers the member that runs on this host, or that its unit would run. */
+    /** Discovers the member that runs on this host, or that its unit or its static pod would run. */
     public DiscoveryResult discover(Deployment deployment) {
-        return deployment.unit().map(unit -> discover(unit, deployment)).orElseGet(this::discoverProcess);
+        return deployment
+                .unit()
+                .map(unit -> discover(unit, deployment))
+                .orElseGet(() -> pod(deployment).discover());
     }
 
-    /** Any user can start a process named etcd, and its settings name files that the agent reads as root. */
-    private DiscoveryResult discoverProcess() {
-        EtcdProcesses processes = new EtcdProcesses(proc);
-        List<Long> pids = processes.listOfRoot();
-        // The second check covers a process that has exited since the first, and whose PID has been reused.
-        Optional<EtcdCommand> command = pids.size() == 1
-                ? readRunningCommand(pids.get(0), "etcd", Map.of())
-                        .filter(process -> processes.listOfRoot().equals(pids))
-                : Optional.empty();
-        return command.map(process ->
-                        evaluate("etcd", process, command, Path.of("/"), Optional.of("root"), new ArrayList<>()))
-                .orElseGet(() -> DiscoveryResult.unknown(List.of(ConfigProblem.warning(
-                        "etcd's settings are unknown, because root runs " + pids.size()
-                                + " etcd processes instead of one",
-                        "Set ETCD_AGENT_ENDPOINT and the TLS files in /etc/default/etcd-agent"))));
+    private PodDiscovery pod(Deployment deployment) {
+        return new PodDiscovery(ManualCommands.MANIFEST, deployment.stateDirectory(), proc);
     }
 
     private DiscoveryResult discover(UnitName unit, Deployment deployment) {
@@ -102,7 +92,7 @@ public final class EtcdDiscovery {
         if (service.loadState().equals("not-found") || service.command().isEmpty()) {
             return unknownMember(
                     unit + " does not exist or has no ExecStart= (" + service.loadState() + ")",
-                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), or to none for kubeadm, then run: /usr/lib/etcd-agent/etcd-agent-adapt");
+                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), unless kubeadm runs it. Then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
         Reading reading = read(service, deployment);
         Optional<String> proxy = reading.command().proxyCommand();
@@ -134,7 +124,10 @@ public final class EtcdDiscovery {
      * @throws UnitException if systemd does not respond or cannot start the unit
      */
     public NextStart readNextStart(Deployment deployment) throws UnitException {
-        UnitName unit = deployment.unit().orElseThrow(UnmanagedUnit::refusal);
+        UnitName unit = deployment.unit().orElse(null);
+        if (unit == null) {
+            return pod(deployment).readNextStart();
+        }
         ServiceDefinition service = SystemdUnit.readDefinition(definitions, unit);
         if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
             throw new UnitException(
@@ -227,7 +220,8 @@ public final class EtcdDiscovery {
                         service.unitFiles().stream().map(Path::of).toList(),
                         files.environmentFiles(),
                         runningFile,
-                        Optional.of(unitCommand).filter(wrapper -> !wrapper.isEtcd())),
+                        Optional.of(unitCommand).filter(wrapper -> !wrapper.isEtcd()),
+                        Optional.empty()),
                 running.map(found -> lastRun.complete(found, Map.of())),
                 effective.isCertain() ? effectiveCommand : lastRun.complete(effectiveCommand),
                 runningProblems);
@@ -289,14 +283,14 @@ public final class EtcdDiscovery {
         String origin = "of the running process of " + unit;
         // An agent that runs as another user can read the arguments but not the environment (proc(5)).
         Optional<Map<String, SourcedValue<String>>> environment =
-                readProcFile(pid, "environ").map(assignments -> EtcdCommand.environment(assignments, origin));
-        return readProcFile(pid, "cmdline")
+                readProcFile(proc, pid, "environ").map(assignments -> EtcdCommand.environment(assignments, origin));
+        return readProcFile(proc, pid, "cmdline")
                 .map(argv -> new EtcdCommand(argv, origin, environment.orElse(unitEnvironment), false))
                 .filter(EtcdCommand::isEtcd);
     }
 
     /** Reads a NUL-separated file of a process. Returns empty if it has no entries or is not readable. */
-    private Optional<List<String>> readProcFile(long pid, String file) {
+    static Optional<List<String>> readProcFile(Path proc, long pid, String file) {
         try {
             String text = Files.readString(proc.resolve(Long.toString(pid)).resolve(file), StandardCharsets.UTF_8);
             return text.isEmpty()
@@ -321,7 +315,7 @@ public final class EtcdDiscovery {
                 unit, nextCommand, nextSettings, runningSettings, runningCommand.orElse(nextCommand), user, problems);
     }
 
-    private static DiscoveryResult describe(
+    static DiscoveryResult describe(
             String unit,
             EtcdCommand nextCommand,
             EtcdSettings nextSettings,

@@ -12,6 +12,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -125,6 +126,21 @@ public final class EtcdSettings {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
         result.replaceAll((name, setting) -> new SourcedValue<>(setting.value(), setting.source(), false));
         return new EtcdSettings(result, workingDirectory, wrapped, file.toString(), fromLastRun);
+    }
+
+    /** Returns a copy in which the files and directories have other paths, as they do outside a container. */
+    EtcdSettings withPaths(UnaryOperator<Path> translation) {
+        Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
+        result.replaceAll((name, setting) -> isPath(name) && isSet(name)
+                ? setting.map(path ->
+                        translation.apply(workingDirectory.resolve(path)).toString())
+                : setting);
+        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, fromLastRun);
+    }
+
+    /** Returns whether a setting names a file or a directory. */
+    public static boolean isPath(String name) {
+        return name.endsWith("-file") || name.endsWith("-dir");
     }
 
     /** Replaces all values with those that {@link LastRun} has completed. */

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -41,12 +42,23 @@ public record NextStart(
      * @param configFile the current content of the config file used by the running etcd, which a wrapper may have
      *     chosen. Falls back to the config file for the next start if the process is not visible
      * @param wrapper the unit's command, unless that is etcd itself
+     * @param pod present if the kubelet runs etcd, in which case there is no unit, and no program on this host
      */
     public record Sources(
             List<Path> unitFiles,
             List<Path> environmentFiles,
             Optional<ConfigFile> configFile,
-            Optional<EtcdCommand> wrapper) {}
+            Optional<EtcdCommand> wrapper,
+            Optional<Pod> pod) {}
+
+    /**
+     * etcd's static pod.
+     *
+     * @param text the content of the manifest, or of its last good copy while there is no manifest
+     * @param lastGood where the agent keeps the manifest with which the member last worked; may not exist
+     * @param copies other files that the kubelet may run in place of the manifest
+     */
+    public record Pod(Path manifest, String text, String image, Path lastGood, List<Path> copies) {}
 
     /** systemd's search path for a program without a directory (systemd.service(5)). */
     private static final List<String> SEARCH_PATH =
@@ -60,6 +72,10 @@ public record NextStart(
                 .filter(Files::exists)
                 .findFirst()
                 .orElse(fileSystem.getPath(command.program()));
+    }
+
+    public ManualCommands commands() {
+        return sources.pod().isPresent() ? ManualCommands.STATIC_POD : ManualCommands.systemd(unit);
     }
 
     /** Returns the scripts on the command line of a wrapper. */

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.protocol.ShellWords;
+import java.nio.file.Path;
 
 /**
  * The commands for managing etcd without the agent, as suggested to operators in messages.
@@ -14,6 +15,29 @@ import io.etcdagent.protocol.ShellWords;
  */
 public record ManualCommands(String unit, String status, String log, String settings, String start, String stop) {
 
+    /** Where kubeadm writes the manifest of etcd's static pod. */
+    public static final Path MANIFEST = Path.of("/etc/kubernetes/manifests/etcd.yaml");
+
+    public static final String KUBEADM_GUIDE = "/usr/share/doc/etcd-agent/runbook.md#use-the-agent-with-kubeadm";
+
+    /** Has pgrep(1) select etcd's process. Other pods may run an etcd too, but not in the host's network. */
+    public static final String POD_PROCESS = "-x etcd --ns 1 --nslist net";
+
+    private static final String POD_LOG = "\"$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -n 1)\"";
+
+    /**
+     * The commands for kubeadm's static pod. They need neither crictl nor the API server. Moving the manifest away is no
+     * reliable stop, because a kubelet that cannot reach its API server may ignore it.
+     */
+    public static final ManualCommands STATIC_POD = new ManualCommands(
+            "etcd",
+            "journalctl -u kubelet -n 50",
+            "tail -n 50 " + POD_LOG,
+            "cat " + MANIFEST,
+            // A new kubelet forgets its back-off. Without etcd, the local API server hangs, and the kubelet with it.
+            "systemctl stop kubelet; pkill -KILL -x kube-apiserver --ns 1 --nslist net; systemctl start kubelet",
+            "systemctl stop kubelet && { pkill " + POD_PROCESS + " || true; }");
+
     /** Returns the commands for a systemd service. */
     public static ManualCommands systemd(String unit) {
         String argument = ShellWords.quote(unit);
@@ -26,8 +50,31 @@ public record ManualCommands(String unit, String status, String log, String sett
                 "systemctl stop " + argument);
     }
 
+    /** Returns whether etcd has no unit, so that the agent can neither stop nor start it. */
+    public boolean isStaticPod() {
+        return equals(STATIC_POD);
+    }
+
+    /** Returns the command that restarts etcd, without any safety checks. */
     public String restart() {
-        return "systemctl restart " + ShellWords.quote(unit);
+        return isStaticPod() ? "pkill " + POD_PROCESS : "systemctl restart " + ShellWords.quote(unit);
+    }
+
+    /** Returns the command that resumes an etcd that a signal has suspended. */
+    public String resume() {
+        return isStaticPod() ? "pkill -CONT " + POD_PROCESS : "systemctl kill -s CONT " + ShellWords.quote(unit);
+    }
+
+    /**
+     * Returns the command that shows the last lines of etcd's log that match.
+     *
+     * @param pattern words, or alternatives that are separated by vertical bars
+     */
+    public String searchLog(String pattern) {
+        return isStaticPod()
+                ? "grep -ihE " + ShellWords.quote(pattern)
+                        + " $(ls -tr /var/log/pods/kube-system_etcd-*/etcd/*.log) | tail -n 20"
+                : "journalctl -u " + ShellWords.quote(unit) + " -n 20 -g " + ShellWords.quote(pattern);
     }
 
     /** Returns the systemctl command that stops or restarts etcd without waiting for the guard. */

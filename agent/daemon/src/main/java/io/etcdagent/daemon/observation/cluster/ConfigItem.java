@@ -10,15 +10,17 @@ import java.util.stream.Collectors;
  * Names something that etcd starts with, without its value, so that it can be published.
  *
  * @param key a variable such as {@code ETCD_NAME}, which also stands for its flag; {@code file:} and the variable that
- *     names the file; or the key of {@link #UNIT} or {@link #BINARY}
+ *     names the file; or the key of one of the constants
  */
 public record ConfigItem(String key) {
 
     public static final ConfigItem UNIT = new ConfigItem("unit:");
+    public static final ConfigItem MANIFEST = new ConfigItem("manifest:");
+    public static final ConfigItem IMAGE = new ConfigItem("image:");
     public static final ConfigItem BINARY = new ConfigItem("binary:");
 
     private static final String FILE_PREFIX = "file:";
-    private static final Pattern KEY = Pattern.compile("unit:|binary:|(?:file:)?\\w{1,64}");
+    private static final Pattern KEY = Pattern.compile("(?:unit|binary|manifest|image):|(?:file:)?\\w{1,64}");
 
     /** More would bury the other facts of a screen. */
     private static final int MAX_DESCRIBED = 3;
@@ -59,8 +61,8 @@ public record ConfigItem(String key) {
     }
 
     private String describe() {
-        if (equals(UNIT) || equals(BINARY)) {
-            return equals(UNIT) ? "etcd's unit" : "etcd's binary";
+        if (key.endsWith(":")) {
+            return "etcd's " + key.substring(0, key.length() - 1);
         }
         return namingSetting().map(setting -> "the file in " + setting.key).orElse(key);
     }

@@ -8,8 +8,4 @@ import io.etcdagent.daemon.host.systemd.ManualCommands;
  * @param unitKind {@code systemd}, {@code none}, or {@code child-process} in tests
  */
 public record NodeIdentity(
-        String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {
-
-    /** The kind of an etcd that the agent can neither stop nor start. */
-    public static final String NO_UNIT = "none";
-}
+        String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {}

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.client.CertificateInfo;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.UncompactedPeriod;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
@@ -42,7 +43,8 @@ public record HealthChecks(
         ClusterView cluster,
         Optional<NodeMeasurements> latest,
         Duration age,
-        Instant now) {
+        Instant now,
+        ManualCommands commands) {
 
     /** etcd reloads certificates and keys on every handshake, but CA files only at startup (etcd issue 11555). */
     public static final String CA_ROTATION_GUIDE =
@@ -265,7 +267,8 @@ public record HealthChecks(
                 seconds,
                 "Unless clients need older revisions, set auto-compaction-mode to periodic and"
                         + " auto-compaction-retention to 1h on all members (in etcd's config file if it has one, otherwise as"
-                        + " flags or ETCD_* variables), then run: etcd-agentctl rolling-restart");
+                        + " flags or ETCD_* variables)"
+                        + (commands.isStaticPod() ? ", one at a time" : ", then run: etcd-agentctl rolling-restart"));
     }
 
     private CheckView fragmentation() {
@@ -326,8 +329,8 @@ public record HealthChecks(
                 false,
                 changes + (changes == 1 ? " leader change" : " leader changes") + " in the last "
                         + formatWindow(samples) + " (threshold " + formatNumber(threshold(Check.LEADER_CHANGES)) + ").",
-                "The usual causes are slow disks and networks. Check etcd's log: journalctl -u etcd --since -1h"
-                        + " | grep -E 'lost leader|elected leader|slow'");
+                "The usual causes are slow disks and networks. Check etcd's log: "
+                        + commands.searchLog("lost leader|elected leader|slow"));
     }
 
     /** Checks the lag of the slowest voter. Learners are excluded, because they may still be catching up. */
@@ -344,7 +347,7 @@ public record HealthChecks(
                 false,
                 "Maximum raft lag is " + lag + " entries, on "
                         + slowest.getKey().label() + " (threshold " + formatNumber(threshold(Check.RAFT_LAG)) + ").",
-                "Check that member's disk and CPU. On its host, run: etcd-agentctl health --detail; journalctl -u etcd -n 50");
+                "Check that member's disk and CPU. On its host, run: etcd-agentctl health --detail; " + commands.log());
     }
 
     /**
@@ -392,8 +395,8 @@ public record HealthChecks(
                 expiring.isEmpty()
                         ? "Next certificate to expire (" + certificateCount + " checked): " + nextExpiry + "."
                         : String.join(". ", expiring) + ".",
-                "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart. "
-                        + CA_ROTATION_GUIDE);
+                "Renew the certificate in place" + (commands.isStaticPod() ? " (kubeadm certs renew all)" : "")
+                        + ". etcd and the agent reload certificates and keys without a restart. " + CA_ROTATION_GUIDE);
     }
 
     private CheckView openFiles() throws NoResultException {
@@ -407,8 +410,11 @@ public record HealthChecks(
                 "etcd has " + etcd.openFiles() + " of " + maxFiles + " usable file descriptors open ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.OPEN_FILES))
                         + ").",
-                "Set LimitNOFILE=65536 in the unit's [Service] section (systemctl edit etcd), then run"
-                        + " 'etcd-agentctl restart'. To list the connected clients, run: ss -tnp 'sport = :2379'");
+                (commands.isStaticPod()
+                                ? "Raise LimitNOFILE= of the container runtime"
+                                : "Set LimitNOFILE=65536 in the unit's [Service] section (systemctl edit "
+                                        + commands.unit() + "), then run 'etcd-agentctl restart'")
+                        + ". To list the connected clients, run: ss -tnp 'sport = :2379'");
     }
 
     /** Returns the latest measurement, or throws if it is missing or stale. */

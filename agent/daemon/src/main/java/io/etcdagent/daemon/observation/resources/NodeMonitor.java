@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.files.Fingerprint;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
@@ -55,7 +56,7 @@ public final class NodeMonitor implements AutoCloseable {
     private final EtcdHttp http;
     private final Supplier<ClusterView> cluster;
     private final LongSupplier etcdPid;
-    private final LongSupplier memoryLimitSource;
+    private final EtcdUnit unit;
     private final Map<Check, Double> thresholds;
     private final Duration interval;
     private final Time time;
@@ -149,7 +150,6 @@ public final class NodeMonitor implements AutoCloseable {
      * @param sourcesSupplier supplies the current sources
      * @param cluster supplies the latest cluster view
      * @param etcdPid supplies the PID of the local etcd, or 0 if it is not running
-     * @param memoryLimitSource asks for the memory that etcd may use, in bytes; 0 if unknown
      * @param thresholds the thresholds of the enabled checks
      */
     public NodeMonitor(
@@ -157,7 +157,7 @@ public final class NodeMonitor implements AutoCloseable {
             EtcdHttp http,
             Supplier<ClusterView> cluster,
             LongSupplier etcdPid,
-            LongSupplier memoryLimitSource,
+            EtcdUnit unit,
             Map<Check, Double> thresholds,
             Duration interval,
             Time time) {
@@ -165,7 +165,7 @@ public final class NodeMonitor implements AutoCloseable {
         this.http = http;
         this.cluster = cluster;
         this.etcdPid = etcdPid;
-        this.memoryLimitSource = memoryLimitSource;
+        this.unit = unit;
         this.thresholds = thresholds;
         this.interval = interval;
         this.time = time;
@@ -229,7 +229,7 @@ public final class NodeMonitor implements AutoCloseable {
 
     /** Returns the results of all enabled checks. */
     public List<CheckView> checks() {
-        return new HealthChecks(thresholds, cluster.get(), latest(), age(), time.now()).views();
+        return new HealthChecks(thresholds, cluster.get(), latest(), age(), time.now(), unit.manualCommands()).views();
     }
 
     /** Returns what is wrong with the running local member. Does not block. */
@@ -298,7 +298,7 @@ public final class NodeMonitor implements AutoCloseable {
         if (memory > memoryAtLimitQuery * 1.1
                 || findings.stream().anyMatch(finding -> finding.symptom() == Symptom.MEMORY)) {
             memoryAtLimitQuery = memory;
-            memoryLimit = memoryLimitSource.getAsLong();
+            memoryLimit = unit.memoryLimit();
         }
     }
 

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -71,12 +72,15 @@ public final class RemoveOperation extends MembershipOperation {
             return unconfirmedRemoval();
         }
         Notice notice = Notice.of(label + " was removed from the cluster.")
-                .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member))
-                .withNext(Steps.join(remainingCluster.get().servingVoters())
-                        .optional()
-                        .withPurpose("To add a replacement")
-                        .on(NextStep.Scope.NEW_HOST))
-                .withNext(Steps.LEAVE.withPurpose("If the old host comes back online, run on that host"));
+                .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member));
+        notice = localEtcd.unit().manualCommands().isStaticPod()
+                ? notice.withNext(NextStep.manual("To add a member with kubeadm, see " + ManualCommands.KUBEADM_GUIDE)
+                        .optional())
+                : notice.withNext(Steps.join(remainingCluster.get().servingVoters())
+                                .optional()
+                                .withPurpose("To add a replacement")
+                                .on(NextStep.Scope.NEW_HOST))
+                        .withNext(Steps.LEAVE.withPurpose("If the old host comes back online, run on that host"));
         return run.finish(
                 "deleting the member's agent state and the disruption record",
                 () -> {

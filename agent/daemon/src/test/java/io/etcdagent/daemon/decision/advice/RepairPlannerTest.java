@@ -63,6 +63,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
@@ -74,6 +75,11 @@ final class RepairPlannerTest {
     private static final String CTL = "etcd-agentctl ";
     private static final ClusterId REBUILT = new ClusterId(7);
     private static final ManualCommands COMMANDS = ClusterFixture.MANUAL_COMMANDS;
+
+    /** Matches the commands that a host with a static pod refuses or lacks. */
+    private static final Pattern NEEDS_UNIT = Pattern.compile(
+            "etcd-agentctl (?!health|members|backup|alarms|remove|accept-rollback|unlock)|(?:systemctl|journalctl) [^;&]*etcd(?![-\\w])"
+                    + "|: .*(?<![/\\w])(?:etcdctl|crictl) ");
 
     private enum Peers {
         HEALTHY,
@@ -100,7 +106,6 @@ final class RepairPlannerTest {
     private enum Complication {
         NONE,
         NOT_EXAMINED,
-        NO_UNIT,
         BLOCKING_REMEDY,
         MINOR_REMEDY,
         INVALID_SETTINGS,
@@ -203,20 +208,16 @@ final class RepairPlannerTest {
                     .build();
         }
 
-        Host host() {
+        Host host(ManualCommands commands) {
             SourcedValue<List<URI>> newUrl =
                     new SourcedValue<>(List.of(URI.create("http://127.0.0.1:2390")), "a test", true);
             return new Host(
-                    new NodeIdentity(
-                            "m1",
-                            "1",
-                            COMMANDS.unit(),
-                            complication == Complication.NO_UNIT ? NodeIdentity.NO_UNIT : "systemd",
-                            COMMANDS),
+                    new NodeIdentity("m1", "1", commands.unit(), "systemd", commands),
                     Optional.empty(),
                     Optional.of(new RebuildSource(Optional.empty(), 9)),
                     Optional.of(new PeerSettings(newUrl, true, Optional.of(List.of(ClusterFixture.peerUrl(1)))))
-                            .filter(ignored -> complication == Complication.CHANGED_PEER_URL));
+                            .filter(ignored -> complication == Complication.CHANGED_PEER_URL),
+                    Optional.empty());
         }
 
         Optional<Remedy> remedy() {
@@ -281,16 +282,30 @@ final class RepairPlannerTest {
 
     private final Set<Row> rows = EnumSet.noneOf(Row.class);
 
+    private ManualCommands commands = COMMANDS;
+
     @Test
     void plan_threeMembersWithOneKindOfTrouble_selectsEveryRowAndIsNeverRefused() {
+        enumerateSingleTroubles();
+
+        assertEquals(Map.of(), violations);
+        assertEquals(Set.of(), EnumSet.complementOf(EnumSet.copyOf(rows)), "rows that were never selected");
+    }
+
+    @Test
+    void plan_staticPod_hasNoCommandThatNeedsUnit() {
+        commands = ManualCommands.STATIC_POD;
+        enumerateSingleTroubles();
+
+        assertEquals(Map.of(), violations);
+    }
+
+    private void enumerateSingleTroubles() {
         Stream.of(Peers.values()).forEach(peers -> enumerate(3, peers, Incident.NONE, Complication.NONE));
         Stream.of(Incident.values()).forEach(incident -> enumerate(3, Peers.HEALTHY, incident, Complication.NONE));
         Stream.of(Complication.values())
                 .forEach(complication -> enumerate(3, Peers.HEALTHY, Incident.NONE, complication));
         enumerate(3, Peers.ALL_DEAD, Incident.NONE, Complication.SHORT_OUTAGE);
-
-        assertEquals(Map.of(), violations);
-        assertEquals(Set.of(), EnumSet.complementOf(EnumSet.copyOf(rows)), "rows that were never selected");
     }
 
     @Test
@@ -343,7 +358,7 @@ final class RepairPlannerTest {
             }
             for (Intent intent : Intent.values()) {
                 Assessment state = new Assessment(
-                        world.host(),
+                        world.host(commands),
                         cluster,
                         target,
                         target.find(ClusterFixture.id(1)),
@@ -364,8 +379,16 @@ final class RepairPlannerTest {
                         Optional.empty(),
                         Optional.empty(),
                         List.of());
-                Selection selection = RepairPlanner.select(
-                        state, new GatePreview(state, host.observation(), world.preflight(), host.configuredMember()));
+                GatePreview gates =
+                        new GatePreview(state, host.observation(), world.preflight(), host.configuredMember());
+                if (commands.isStaticPod()) {
+                    RepairPlanner.plan(state, gates).steps().stream()
+                            .map(NextStep::text)
+                            .filter(NEEDS_UNIT.asPredicate())
+                            .forEach(step -> violations.putIfAbsent(step, world + "\n"));
+                    continue;
+                }
+                Selection selection = RepairPlanner.select(state, gates);
                 Plan plan = selection.plan();
                 rows.add(selection.row());
                 actions.add(plan.action());
@@ -459,7 +482,7 @@ final class RepairPlannerTest {
             case "leave" ->
                 Gate.check(
                         RemovalGates.LEAVE,
-                        new RemovalGates.RemovalContext(target, "m1", host.lock(), host.record(), COMMANDS.unit()),
+                        new RemovalGates.RemovalContext(target, "m1", host.lock(), host.record(), COMMANDS),
                         Set.of());
             case "alarms" -> ClearAlarmGates.check(target, new LockState.Free(), host.record());
             case "join" -> joinGates(world, host, target);

@@ -8,6 +8,7 @@ import static org.junit.jupiter.params.provider.Arguments.arguments;
 
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -163,8 +164,8 @@ final class RemovalGatesTest {
     private static String rootCauses(
             List<Gate<RemovalContext>> gates, ClusterFixture cluster, String member, Set<GateId> overrides) {
         GateInput inputs = cluster.stopContext();
-        RemovalContext context =
-                new RemovalContext(cluster.cluster(), member, inputs.lock(), inputs.record(), "etcd.service");
+        RemovalContext context = new RemovalContext(
+                cluster.cluster(), member, inputs.lock(), inputs.record(), ManualCommands.systemd("etcd.service"));
         return GateNames.join(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));
     }
 }

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.decision.nextstart;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdCommand;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
@@ -45,6 +46,8 @@ final class ChangeTrackerTest {
     private Path certificate;
     private ChangeTracker tracker;
     private int starts;
+    private Optional<NextStart.Pod> pod = Optional.empty();
+    private List<ConfigProblem> errors = List.of();
 
     @BeforeEach
     void seeMemberWork() throws IOException {
@@ -86,10 +89,10 @@ final class ChangeTrackerTest {
                 EtcdSettings.of(command, directory),
                 Optional.empty(),
                 Optional.empty(),
-                new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty()),
+                new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty(), pod),
                 Optional.empty(),
                 false,
-                List.of(),
+                errors,
                 List.of());
     }
 
@@ -124,6 +127,62 @@ final class ChangeTrackerTest {
 
         assertEquals(4, details.size());
         assertFalse((details + Files.readString(directory.resolve("last-good.json"))).contains(SECRET));
+    }
+
+    private Path workWithManifest(String text, String image) {
+        Path lastGood = directory.resolve("last-good-manifest.yaml");
+        pod = Optional.of(new NextStart.Pod(Path.of("etcd.yaml"), text, image, lastGood, List.of()));
+        starts++;
+        check(WELL, ActiveState.ACTIVE);
+        return lastGood;
+    }
+
+    private void passProbation() {
+        nanos.addAndGet(ChangeTracker.PROBATION.toNanos() + 1);
+        check(WELL, ActiveState.ACTIVE);
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "etcd:1 | m1 | etcd.yaml has other content.",
+                "etcd:2 | m1 | The image in etcd.yaml is \"etcd:2\", and was \"etcd:1\".",
+                "etcd:1 | m9 | ETCD_NAME in etcd.env is \"m9\", and was \"m1\"."
+            })
+    void check_changedManifest_namesMostSpecificPartAndKeepsFormerText(String image, String name, String expected)
+            throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        restartWith("ETCD_NAME", name);
+        workWithManifest("bad", image);
+
+        assertEquals(List.of(expected), check(DOWN, ActiveState.FAILED));
+        assertEquals("good", Files.readString(lastGood));
+    }
+
+    @Test
+    void check_memberWorksBesideInvalidManifest_keepsFormerText() throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        errors = List.of(ConfigProblem.blocking("not YAML"));
+        workWithManifest("bad", "etcd:1");
+        passProbation();
+
+        assertEquals("good", Files.readString(lastGood));
+    }
+
+    @Test
+    void check_memberWorksBesideStrayCopy_keepsFormerText() throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        pod = Optional.of(new NextStart.Pod(
+                Path.of("etcd.yaml"), "bad", "etcd:typo", lastGood, List.of(Path.of("etcd.yaml.bak"))));
+        starts++;
+        check(WELL, ActiveState.ACTIVE);
+        passProbation();
+
+        assertEquals("good", Files.readString(lastGood));
     }
 
     @Test

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -158,12 +159,17 @@ final class PendingRestartCheckTest {
         PendingRestart result = check();
         assertEquals(1, result.reasons().size(), result::toString);
         assertTrue(result.reasons().get(0).contains(subject.toString()), result::toString);
-        assertEquals(CheckState.WARNING, result.toView().state());
+        assertEquals(
+                CheckState.WARNING,
+                result.toView(ClusterFixture.MANUAL_COMMANDS).state());
     }
 
     private void assertUnknown() throws IOException {
         PendingRestart result = check();
-        assertEquals(CheckState.UNKNOWN, result.toView().state(), result::toString);
+        assertEquals(
+                CheckState.UNKNOWN,
+                result.toView(ClusterFixture.MANUAL_COMMANDS).state(),
+                result::toString);
     }
 
     @Test
@@ -279,7 +285,9 @@ final class PendingRestartCheckTest {
         unitProperties = "NeedDaemonReload=yes";
         assertEquals(List.of(), check().reasons());
         assertTrue(check().error().isPresent());
-        assertEquals(CheckState.WARNING, check().toView().state());
+        assertEquals(
+                CheckState.WARNING,
+                check().toView(ClusterFixture.MANUAL_COMMANDS).state());
 
         unitProperties = "DropInPaths=" + dropIn;
         assertPending("definition");
@@ -290,11 +298,13 @@ final class PendingRestartCheckTest {
         unitProperties = "NeedDaemonReload=yes";
         start();
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView().remedy()).endsWith("systemctl daemon-reload"));
+        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS).remedy())
+                .endsWith("systemctl daemon-reload"));
 
         unitProperties = "";
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView().remedy()).endsWith("--if-required"));
+        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS).remedy())
+                .endsWith("--if-required"));
     }
 
     @Test

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.client.CertificateInfo;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.Sample;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram.Bucket;
@@ -187,7 +188,8 @@ final class NodeFixture {
                         cluster.cluster(),
                         measured ? Optional.of(measurements()) : Optional.empty(),
                         age,
-                        NOW)
+                        NOW,
+                        ManualCommands.systemd("etcd"))
                 .views();
     }
 

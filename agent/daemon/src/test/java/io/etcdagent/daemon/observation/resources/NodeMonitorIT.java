@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.observation.resources.NodeMonitor.Sources;
+import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.LocalCluster;
@@ -233,7 +234,7 @@ class NodeMonitorIT {
                 new EtcdHttp(Optional.empty(), System::nanoTime),
                 () -> Observations.clusterView(1, Observations.voter(1, 9)),
                 etcdPid,
-                () -> 0,
+                new FakeUnit(),
                 Map.of(),
                 NodeMonitor.INTERVAL,
                 new SystemTime());

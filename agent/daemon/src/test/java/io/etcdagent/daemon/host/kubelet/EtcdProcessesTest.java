@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.etcd.settings;
+package io.etcdagent.daemon.host.kubelet;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
@@ -11,8 +11,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -63,7 +61,6 @@ final class EtcdProcessesTest {
         Files.setAttribute(script, "unix:mode", 0644);
         argv.add(script.toString());
         ProcessBuilder builder = new ProcessBuilder(argv).directory(directory.toFile());
-        builder.environment().put("ETCD_NAME", "process-" + started.size());
         Process process = builder.start();
         started.add(process);
         Await.until(
@@ -79,25 +76,17 @@ final class EtcdProcessesTest {
         return pid;
     }
 
-    private Optional<String> discoverName() {
-        return new EtcdDiscovery(
-                        unit -> {
-                            throw new AssertionError("there is no unit");
-                        },
-                        proc(),
-                        Map.of())
-                .discover(new Deployment(Optional.empty(), List.of(), Path.of("/nonexistent")))
-                .member()
-                .map(member -> member.settings().name().value());
+    private long findOfRoot() {
+        return new EtcdProcesses(proc()).findOfRoot();
     }
 
     private void assertIgnored() throws IOException {
         assertEquals(0, new EtcdProcesses(proc()).find());
-        assertEquals(Optional.empty(), discoverName());
+        assertEquals(0, findOfRoot());
 
         long genuine = start("./etcd", "");
         assertEquals(genuine, new EtcdProcesses(proc()).find());
-        assertEquals(Optional.of("process-1"), discoverName());
+        assertEquals(genuine, findOfRoot());
     }
 
     @ParameterizedTest
@@ -134,26 +123,18 @@ final class EtcdProcessesTest {
     }
 
     @Test
-    void discover_containerOfRoot_takesItsSettings() throws IOException {
+    void findOfRoot_containerOfRoot_isTrusted() throws IOException {
         long pid = start(IN_CONTAINER + "./etcd", "");
 
         assertEquals(pid, new EtcdProcesses(proc()).find());
-        assertEquals(Optional.of("process-0"), discoverName());
+        assertEquals(pid, findOfRoot());
     }
 
     @Test
-    void discover_containerThatRootStartedForAnotherUser_takesOnlyItsPid() throws IOException {
+    void findOfRoot_containerThatRootStartedForAnotherUser_isOnlyObserved() throws IOException {
         long pid = start(IN_CONTAINER + AS_NOBODY + "./etcd", "");
 
         assertEquals(pid, new EtcdProcesses(proc()).find());
-        assertEquals(Optional.empty(), discoverName());
-    }
-
-    @Test
-    void discover_twoProcessesOfRoot_takesNoSettings() throws IOException {
-        start("./etcd", "");
-        start("./etcd", "");
-
-        assertEquals(Optional.empty(), discoverName());
+        assertEquals(0, findOfRoot());
     }
 }

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.etcd.settings;
+package io.etcdagent.daemon.host.kubelet;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -39,33 +39,38 @@ public final class EtcdProcesses {
      * that root has started for another user. That user could forge its settings, so only its PID is used.
      */
     public long find() {
-        List<Long> pids = list();
+        List<Long> pids = list("etcd");
         return Stream.concat(pids.stream().filter(this::isOfRoot), pids.stream().filter(this::isInContainerOfRoot))
                 .findFirst()
                 .orElse(0L);
     }
 
-    /** Returns the processes whose settings can be trusted: root has started them, and they still are root's. */
-    List<Long> listOfRoot() {
-        return list().stream().filter(this::isOfRoot).toList();
+    /** Returns the process whose arguments can be trusted, or 0: root has started it, and it still is root's. */
+    public long findOfRoot() {
+        return list("etcd").stream().filter(this::isOfRoot).findFirst().orElse(0L);
     }
 
-    /** Returns the processes named etcd in this host's network. Pods may run other etcds, but in their own network. */
-    private List<Long> list() {
+    /** Returns whether a kubelet is running on this host. */
+    boolean hasKubelet() {
+        return !list("kubelet").isEmpty();
+    }
+
+    /** Returns the processes of that name in this host's network. Pods may run other etcds, but in their own network. */
+    private List<Long> list(String program) {
         try (Stream<Path> entries = Files.list(proc)) {
             return entries.map(entry -> String.valueOf(entry.getFileName()))
                     .filter(name -> name.matches("\\d+"))
                     .map(Long::valueOf)
-                    .filter(this::isEtcdInHostNetwork)
+                    .filter(pid -> isInHostNetwork(pid, program))
                     .toList();
         } catch (IOException | UncheckedIOException e) {
             return List.of();
         }
     }
 
-    private boolean isEtcdInHostNetwork(long pid) {
+    private boolean isInHostNetwork(long pid, String program) {
         try {
-            return Files.readString(proc.resolve(pid + "/comm")).equals("etcd\n") && sharesNamespace(pid, "net");
+            return Files.readString(proc.resolve(pid + "/comm")).equals(program + "\n") && sharesNamespace(pid, "net");
         } catch (IOException e) {
             return false;
         }
