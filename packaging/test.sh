@@ -14,7 +14,8 @@ Installs missing tools, builds everything, and runs the static checks, the unit 
 with a real etcd 3.5, and the JVM package on hosts with a real systemd.
 
   --all        then compile the native binary, and run the long tests: the remaining Java tests, the safety mutations,
-               the fault matrix, all host scenarios, and etcd 3.3 to 3.7. Requires x86-64, a JDK 25 and Go.
+               the fault matrix, all host scenarios, and etcd 3.3 to 3.7. Requires x86-64, a JDK 25, Go and
+               micromamba.
   --job NAME   build what this job needs, run it even if it has passed, and show its output. The arguments
                are appended to its command, for example:
                  --job unit -Dtest=ReportTest                 only this class

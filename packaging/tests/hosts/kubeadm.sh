@@ -9,37 +9,94 @@ etcd_manifest=/etc/kubernetes/manifests/etcd.yaml
 scenario_kubeadm_daily_work() {
     assert exits_with 0 ctl host1 health && assert output_lacks Warning: && assert exits_with 0 ctl host1 prefixes &&
         assert output_contains /registry && assert exits_with 0 api host1 /metrics && assert output_contains etcd_agent_ &&
-        assert exits_with 0 ctl host1 backup now && assert await 60 has_backup && assert exits_with 0 ctl host1 defragment --cluster -y
+        assert run_runbook 'Use the agent with kubeadm' && assert exits_with 0 ctl host1 backup now && assert output_contains verified &&
+        assert await 60 on_host_quietly host1 journalctl -u etcd-agent-backup@rehearsal -g 'rehearsal skipped' &&
+        assert exits_with 0 ctl host1 defragment --cluster -y
 }
 
 scenario_kubeadm_refusals() {
     local command
     for command in restart stop start 'recover --yes' 'rebuild --yes' 'leave --yes' 'rolling-restart -y'; do
         # shellcheck disable=SC2086 # split into arguments
-        assert exits_with 3 ctl host1 $command && assert output_contains kubelet && assert output_lacks Next: || return 1
+        assert exits_with 3 ctl host1 $command && assert output_contains '#use-the-agent-with-kubeadm' || return 1
     done
 }
 
+# Even an identical copy is another pod to the kubelet, which restarts etcd. An editor's hidden file is no danger.
+scenario_kubeadm_stray_manifest() {
+    expected_down=(host2)
+    assert on_host host2 cp "$etcd_manifest" /etc/kubernetes/manifests/.etcd.yaml.swp && assert has_no_warning host2 &&
+        assert on_host host2 cp "$etcd_manifest" "$etcd_manifest.bak" && mentions host2 'kubelet may run .*etcd.yaml.bak' &&
+        assert run_printed host2 'mv --backup' && assert on_host host2 rm /etc/kubernetes/manifests/.etcd.yaml.swp &&
+        assert stop_pod host2 && assert start_pod host2
+}
+
 scenario_kubeadm_restored_disk() {
-    select_pod_victim && assert restore_pod_disk "$victim" && mentions host1 "$victim.*(rolled back|restored)" &&
-        assert replace_pod_member "$victim" && assert hashes_are_equal
+    select_pod_victim && assert restore_pod_disk "$victim" && mentions host1 "$victim is down because its data was rolled back" &&
+        mentions "$victim" 'tocommit.*kubeadm join' && assert paste_steps "$victim" && assert await 60 is_healthy_voter "$victim" &&
+        assert hashes_are_equal
 }
 
 scenario_kubeadm_wiped_disk() {
-    select_pod_victim && assert wipe_pod_disk "$victim" && mentions host1 "$victim.*(lost|empty)" &&
-        assert replace_pod_member "$victim" && assert hashes_are_equal
+    expected_down=(host3)
+    assert make_leader host1 && assert wipe_pod_disk host3 && mentions host1 'host3 is down because its data is missing' &&
+        assert run_runbook 'Replace a kubeadm member' && assert await 60 is_healthy_voter host3 && assert hashes_are_equal
 }
 
 scenario_kubeadm_wrong_flag() {
-    select_pod_victim && assert misspell_pod_flag "$victim" && mentions host1 "$victim.*snapshot-cuont" && assert correct_pod_flag "$victim"
+    select_pod_victim && assert await 120 has_saved_manifest "$victim" && assert misspell_pod_flag "$victim" &&
+        mentions host1 "$victim is down because etcd rejects its settings.*SNAPSHOT_CUONT" &&
+        mentions "$victim" 'not defined: -snapshot-cuont.*last-good-manifest' && assert paste_steps "$victim"
+}
+
+# The kubelet starts no pod, so the last log is that of a healthy etcd. The agent restarts too, as after a reboot.
+scenario_kubeadm_invalid_manifest() {
+    select_pod_victim && assert await 120 has_saved_manifest "$victim" && assert stop_pod "$victim" &&
+        assert on_host "$victim" sh -c 'echo "[" >>"$1" && systemctl restart kubelet etcd-agent' sh "$etcd_manifest" &&
+        mentions "$victim" 'not valid YAML.*last-good-manifest' && assert paste_steps "$victim"
+}
+
+scenario_kubeadm_stopped_kubelet() {
+    select_pod_victim && assert stop_pod "$victim" && mentions "$victim" 'kubelet is not running' && assert paste_steps "$victim"
 }
 
 scenario_kubeadm_expired_certificate() {
     select_pod_victim && assert expire_pod_certificates "$victim" && mentions host1 "$victim.*expired" &&
-        assert renew_pod_certificates "$victim"
+        mentions "$victim" 'expired.*kubeadm certs renew' && assert paste_steps "$victim"
 }
 
-# --- Faults and repairs ----------------------------------------------------------------------------
+# The one member that is left has the latest data.
+scenario_kubeadm_restore_backup() {
+    local name
+    assert exits_with 0 etcdctl_with_long_timeout host1 put /restored before && assert stop_pod host2 && assert stop_pod host3 &&
+        assert exits_with 0 ctl host1 backup now || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert cp "$(host_root host1)$(grep -o '/var/[^ ]*[.]db' <<<"$output" | head -n 1)" "$(host_root "$name")/root/backup.db" || return 1
+    done
+    assert run_runbook 'Restore a backup with kubeadm' && mentions host1 accept-rollback && assert run_runbook 'Accept the restored cluster' &&
+        assert restore_cluster_state && assert exits_with 0 etcdctl_with_long_timeout host3 get /restored && assert output_contains before
+}
+
+# paste_steps HOST: runs the commands that "health" prints there, without the alternatives.
+paste_steps() {
+    local steps name command
+    steps=$(ctl "$1" health -o json | python3 -c '
+import json, sys
+for step in json.load(sys.stdin)["next"]:
+    if "condition" not in step:
+        print(step.get("target", {"names": sys.argv[1:]})["names"][0], step["command"])' "$1")
+    [ -n "$steps" ] || fail "health on $1 has no steps" || return 1
+    while read -r name command; do
+        log "$name# $command"
+        # An operator would answer the prompt.
+        [[ $command != 'etcd-agentctl remove '* ]] || command+=' --yes'
+        exits_with 0 on_host "$name" sh -c "$command" </dev/null && output_lacks 'etcd-agentctl join' || return 1
+    done <<<"$steps"
+}
+
+has_saved_manifest() { on_host "$1" cmp -s "$etcd_manifest" /var/lib/etcd-agent/last-good-manifest.yaml; }
+
+# --- Faults ----------------------------------------------------------------------------------------
 
 # host1 is never the victim, because kubeadm needs its API server for the repair.
 select_pod_victim() {
@@ -81,19 +138,9 @@ restore_pod_disk() {
 # wipe_pod_disk HOST: HOST must not be host1, which may create a second cluster.
 wipe_pod_disk() { stop_pod "$1" && on_host "$1" rm -r /var/lib/etcd && start_failing_pod "$1" '"level":"(fatal|panic)"'; }
 
-# replace_pod_member HOST: the old manifest must be gone before the kubelet starts, or etcd would run with it and no data.
-replace_pod_member() {
-    stop_pod "$1" && await 30 etcdctl_on host1 member remove "$(member_id "$1")" >/dev/null &&
-        on_host "$1" sh -c 'mv "$1" /etc/kubernetes/etcd.yaml.old && cd /var/lib/etcd &&
-            { [ ! -e member ] || mv member "member.removed-$(date +%s)"; } && systemctl start kubelet' sh "$etcd_manifest" &&
-        exits_with 0 on_host "$1" kubeadm join phase etcd-join --control-plane && await 60 is_healthy_voter "$1"
-}
-
 misspell_pod_flag() {
     stop_pod "$1" && on_host "$1" sed -i s/--snapshot-count/--snapshot-cuont/ "$etcd_manifest" && start_failing_pod "$1" 'not defined: -snapshot-cuont'
 }
-
-correct_pod_flag() { on_host "$1" sed -i s/--snapshot-cuont/--snapshot-count/ "$etcd_manifest" && stop_pod "$1" && start_pod "$1"; }
 
 # expire_pod_certificates HOST: kubeadm's certificates all expire on the same day. Open connections outlive them, so etcd
 # is restarted.
@@ -107,13 +154,6 @@ expire_pod_certificates() {
                 -out "$directory/$name.new" 2>/dev/null && mv "$directory/$name".{new,crt} || return 1
     done
     start_failing_pod "$1" 'bad certificate|expired certificate'
-}
-
-# renew_pod_certificates HOST: etcd reads its certificates for each connection, so it needs no restart.
-renew_pod_certificates() {
-    local name
-    for name in server peer healthcheck-client; do exits_with 0 on_host "$1" kubeadm certs renew "etcd-$name" || return 1; done
-    await 120 member_is_healthy "$1"
 }
 
 # --- Hosts -----------------------------------------------------------------------------------------

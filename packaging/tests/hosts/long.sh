@@ -486,7 +486,7 @@ loss_matches_reported_revision() {
 # and lost writes that it lists are expected.
 restore_cluster_state() {
     local name
-    for name in "${cluster_hosts[@]}"; do on_host "$name" systemctl enable -q etcd || return 1; done
+    [ "$cluster_layout" = kubeadm ] || for name in "${cluster_hosts[@]}"; do on_host "$name" systemctl enable -q etcd || return 1; done
     await_idle_cluster && collect_report && hashes_are_equal && etcdctl_with_long_timeout host1 del --prefix /tracked/ >/dev/null
 }
 

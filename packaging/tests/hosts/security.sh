@@ -175,7 +175,7 @@ preflight_names_link() {
     output_lacks "$secret" && output_contains "$1" && output_contains 'symbolic link'
 }
 
-# Without a unit, the agent looks for etcd's process. A copy of perl stands in for other programs.
+# Without a unit, no process gives the agent its settings. A copy of perl stands in for other programs.
 scenario_other_users_cannot_pose_as_etcd() {
     local failed=0
     assert as_root sh -c 'mkdir /srv/impostors && cd /srv/impostors && mkdir su setuid plain && ln -s /usr/bin/su su/etcd &&
@@ -187,18 +187,13 @@ scenario_other_users_cannot_pose_as_etcd() {
     assert impostor_is_ignored '[1-9][0-9]*\s0\s0' 'sleep 100 | su/etcd' || failed=1
     assert impostor_is_ignored '0\s0\s0' 'setuid/etcd wait.pl' || failed=1
     assert impostor_is_ignored '65534\s65534\s65534' 'plain/etcd wait.pl' || failed=1
-
-    # A container that root has started is found, even beside an impostor.
-    assert start_stand_in impostor nobody '0\s0\s0' 'setuid/etcd wait.pl' &&
-        assert start_stand_in container root '0\s0\s0' 'unshare --pid --mount --fork plain/etcd wait.pl' &&
-        assert read_discovered_settings && assert output_contains /data-of-container || failed=1
-    assert as_root sh -c 'systemctl stop impostor container && rm -r /srv/impostors && sed -i "\$d" /etc/default/etcd-agent' && [ "$failed" = 0 ]
+    assert as_root sh -c 'rm -r /srv/impostors && sed -i "\$d" /etc/default/etcd-agent' && [ "$failed" = 0 ]
 }
 
 # impostor_is_ignored UIDS COMMAND
 impostor_is_ignored() {
     local status=0
-    start_stand_in impostor nobody "$@" && read_discovered_settings && output_lacks /data-of-impostor && output_contains 'root runs 0' || status=1
+    start_stand_in impostor nobody "$@" && read_discovered_settings && output_lacks /data-of-impostor && output_contains manifests/etcd.yaml || status=1
     as_root systemctl stop impostor && return "$status"
 }
 
