@@ -103,6 +103,19 @@ scenario_runbook_backup_and_restore() {
         assert exits_with 0 etcdctl_with_long_timeout host3 get /backed-up && assert output_contains kept && assert restore_cluster_state
 }
 
+# The purge drops the settings of the earlier scenarios, so this runs right before the hosts are recreated.
+scenario_runbook_setup_and_uninstall() {
+    local name
+    assert run_runbook 'Enable the guard' && assert await_idle_cluster && assert run_runbook 'Checklist for a new host' &&
+        assert exits_with 0 ctl host1 backup now && assert await_idle_cluster && assert run_runbook 'Uninstall' || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert on_host "$name" systemctl is-active -q etcd &&
+            assert test -z "$(find "$(host_root "$name")/etc/systemd/system" -name 'etcd-agent-guard*')" || return 1
+    done
+    assert test -n "$(find "$(host_root host1)$backup_directory" -name 'etcd-*.db')" &&
+        assert test -z "$(etcdctl_with_long_timeout host1 get --prefix --keys-only /etcd-agent/)" && assert for_each_host install_agent
+}
+
 # Runs last, because etcd cannot be downgraded.
 scenario_runbook_upgrade() {
     local name
