@@ -245,11 +245,11 @@ public final class Agent implements AutoCloseable {
                 host.unit(),
                 identity,
                 time);
+        backups = newBackups();
         replacement = newReplacementServices();
         assessor = newAssessor();
         diagnoses = new DiagnosisMonitor(assessor, cluster, time);
 
-        backups = newBackups();
         services = newOperationServices();
         operations = newOperations();
         findings = new FindingExchange(cluster.sharedState(), keys, registry, time);
@@ -457,6 +457,7 @@ public final class Agent implements AutoCloseable {
                 host.preflight(),
                 otherClusters,
                 rollbacks,
+                backups::findRecentElsewhere,
                 cluster::disruptionRecordOf);
     }
 

@@ -184,6 +184,7 @@ public final class TestEngine {
                         cluster -> localEtcd.runPreflight(),
                         otherClusters,
                         rollbacks,
+                        cluster -> Optional.empty(),
                         cluster -> coordination.record()),
                 storage);
     }

@@ -79,6 +79,8 @@ final class SimulatedHost {
 
     private Optional<MaintenanceWindow> defragmentWindow = Optional.empty();
 
+    private Optional<Duration> backupInterval = Optional.empty();
+
     private SimulatedTime process;
     private Optional<SimulatedAgent> agent = Optional.empty();
     private Consumer<SimulatedAgent> agentListener = newAgent -> {};
@@ -678,6 +680,16 @@ final class SimulatedHost {
         send(
                 "change rollout state",
                 target -> target.rollouts().change(Optional.empty(), Optional.empty(), targetState, "op", ""));
+    }
+
+    Optional<Duration> backupInterval() {
+        return backupInterval;
+    }
+
+    /** Sets {@code ETCD_AGENT_BACKUP_INTERVAL} and restarts the agent. */
+    void setBackupInterval(Duration interval) {
+        backupInterval = Optional.of(interval);
+        restartAgent();
     }
 
     Optional<MaintenanceWindow> defragmentWindow() {

@@ -72,7 +72,7 @@ final class SimulatedPlatform extends Platform {
                 VERIFY_TIMEOUT,
                 HOOK_TIMEOUT,
                 new Backups.BackupConfig(
-                        Optional.empty(),
+                        host.backupInterval(),
                         path(SimulatedDisk.BACKUP_DIRECTORY),
                         new BackupFiles.Retention(4, Duration.ofDays(2))),
                 host.defragmentWindow(),

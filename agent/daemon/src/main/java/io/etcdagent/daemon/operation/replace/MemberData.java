@@ -185,7 +185,12 @@ public class MemberData {
         return new SnapshotFile(snapshotPath(name), time).take(member, onProgress);
     }
 
-    Path snapshotPath(String name) {
+    /** Returns the file of a snapshot that was taken under this name. */
+    Optional<Path> findSnapshot(String name) {
+        return Optional.of(snapshotPath(name)).filter(Files::exists);
+    }
+
+    private Path snapshotPath(String name) {
         return stateDirectory.resolve("snapshots").resolve(name + ".db");
     }
 

@@ -29,9 +29,11 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -171,7 +173,8 @@ public final class RecoverOperation extends MemberReplacement {
                 input.record(),
                 input.configuredMember(),
                 replacement.stagingEtcd().check(),
-                memberData.check(maxDbSize, maxDbSize),
+                memberData.check(
+                        maxDbSize, replacement.backups().find(input.cluster()).isPresent() ? 0 : maxDbSize),
                 input.manualCommands());
         List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
         gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER, stage.overrides()));
@@ -192,10 +195,18 @@ public final class RecoverOperation extends MemberReplacement {
 
     // ---- before the point of no return ----
 
-    /** Takes a snapshot of a healthy voter, preferring a follower to avoid load on the leader. */
+    /**
+     * Takes a snapshot of a healthy voter, preferring a follower to avoid load on the leader. A recent backup takes its
+     * place, because the cluster lacks a member for as long as the copy takes.
+     */
     private void takeSnapshot() throws OperationAbortedException {
-        run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         ClusterView cluster = observer.observeCluster();
+        Optional<LatestBackup> backup = replacement.backups().find(cluster);
+        if (backup.isPresent()) {
+            run.enterPhase(Phase.SNAPSHOT, "skipping the snapshot, because " + describe(backup.get()));
+            return;
+        }
+        run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         MemberObservation source = cluster.observations().stream()
                 .filter(observation -> !observation.member().learner() && cluster.isHealthy(observation.member()))
                 .min(Comparator.comparing(MemberObservation::isLeader))
@@ -213,6 +224,11 @@ public final class RecoverOperation extends MemberReplacement {
         } catch (SnapshotException e) {
             throw OperationAbortedException.failed("Cannot take a snapshot of " + label, e);
         }
+    }
+
+    private static String describe(LatestBackup backup) {
+        return NextStep.sanitizeName(backup.host()) + " has a verified backup that is within its interval: "
+                + NextStep.sanitizeName(backup.file());
     }
 
     private Optional<ReplacementContext> observeContext() {
@@ -305,7 +321,14 @@ public final class RecoverOperation extends MemberReplacement {
 
     @Override
     OperationResult beforeCleanup(OperationResult result, boolean dataMatches) {
-        return result.withDetail("A snapshot was saved before the recovery: " + memberData.snapshotPath(run.id()));
+        return result.withDetail(describeSnapshot());
+    }
+
+    private String describeSnapshot() {
+        return memberData
+                .findSnapshot(run.id())
+                .map(file -> "A snapshot was saved before the recovery: " + file)
+                .orElse("A recent backup took the place of the snapshot before the recovery.");
     }
 
     // ---- resuming ----
@@ -360,8 +383,7 @@ public final class RecoverOperation extends MemberReplacement {
             // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
             return Optional.of(
                     new PendingWork.MemberUnhealthy(Notice.of("Recovery " + run.id() + " is waiting for a quorum.")
-                            .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
-                                    + memberData.snapshotPath(run.id()))));
+                            .withDetail(describeSnapshot())));
         }
         return checkSuspension(cluster);
     }

@@ -7,6 +7,8 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.PeerCheck;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
+import java.util.Optional;
 import java.util.function.Function;
 
 /**
@@ -23,4 +25,11 @@ public record ReplacementServices(
         Preflight preflight,
         OtherClusterDetector otherClusters,
         RollbackDetector rollbacks,
-        Function<ClusterView, DisruptionRecord> recordOf) {}
+        RecentBackups backups,
+        Function<ClusterView, DisruptionRecord> recordOf) {
+
+    /** Finds a backup that makes the precautionary snapshot of a recovery unnecessary. Must not block. */
+    public interface RecentBackups {
+        Optional<LatestBackup> find(ClusterView cluster);
+    }
+}
