@@ -11,27 +11,30 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END'
-usage: bash packaging/benchmarks/large.sh [--mib N] [--rounds N] [--profile DIRECTORY] [PART…]
+usage: bash packaging/benchmarks/large.sh [--mib N] [--hosts N] [--rounds N] [--profile DIRECTORY] [PART…]
 
 Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh. Runs the given
 parts, or all of them. Each pair of commands runs in alternating order for three rounds (--rounds).
 
-With an empty database:
+With an empty database, on 3 to 7 hosts (--hosts):
   idle      the agent's memory, a minute after its start
+  health    twenty runs of etcd-agentctl health, and of etcdctl endpoint health --cluster
   restart   etcd-agentctl rolling-restart --settle 0, and systemctl stop and start, host by host
-With a database of 1024 MiB (--mib):
+With a database of 1024 MiB (--mib), which has a million keys at 4096 MiB:
   backup    etcd-agentctl backup now, and etcdctl snapshot save, while a client writes 100 keys per second
   check     etcd-agentctl db check, and openssl sha256
-  recover   etcd-agentctl recover --settle 0, and a snapshot and a member replacement with etcdctl
+  prefixes  etcd-agentctl prefixes, which reads the values, and etcdctl get --keys-only, which does not
+  recover   etcd-agentctl recover --settle 0, and a snapshot and a member replacement with etcdctl; then the same
+            recovery while another host has a recent backup
 
-Prints the ratios of the medians, the agent's memory and the size of the package, and compares them with the targets.
+Prints the medians and their ratios, the agent's memory and the size of the package, and compares them with the targets.
 The target for the peak memory applies to --mib 4096. The weekly restore rehearsal is not measured. The benchmark fails
 if a command fails or the data differs, but not if it misses a performance target.
 
 The measured host stores its data in /var/tmp, which needs four times the size of the database. The other two store
 theirs in memory, so that they do not share its disk. The machine needs five times that size in memory.
 
---profile writes a CPU profile of each command to the directory. It requires perf, and slows the commands down.
+--profile writes each command's output and a CPU profile to the directory. It requires perf, and slows the commands down.
 END
 }
 
@@ -67,13 +70,13 @@ create_large_database() {
         rm "$disk/generated.db"
 }
 
-# with_cluster PREPARE RUN: creates the hosts, calls PREPARE before they boot, and calls RUN once the agents are running.
+# with_cluster HOSTS PREPARE RUN: creates the hosts, calls PREPARE before they boot, and calls RUN once the agents are running.
 with_cluster() (
     setup_environment 3.4
     trap teardown EXIT
-    { cluster_create debian 3 "$etcd_binaries" && "$1" && cluster_boot; } || die "cannot create the hosts"
+    { cluster_create debian "$1" "$etcd_binaries" && "$2" && cluster_boot; } || die "cannot create the hosts"
     { for_each_host install_agent && await_idle_cluster; } || die "cannot install the package"
-    "$2"
+    "$3"
     stat -c %s "$agent_package" | awk '{ printf "%.1f\n", $1 / 1e6 }' >"$results/results-package"
 )
 
@@ -104,6 +107,11 @@ variant_backup() { ctl "$subject" backup now; }
 variant_save() { host_etcdctl "$subject" "$subject" snapshot save "$snapshot_file"; }
 variant_check() { ctl "$subject" db check --file "$snapshot_file"; }
 variant_sha256() { on_host "$subject" openssl sha256 "$snapshot_file"; }
+variant_prefixes() { ctl "$subject" prefixes; }
+variant_keys() { host_etcdctl "$subject" "$subject" --command-timeout 10m get --prefix /large/ --keys-only >/dev/null; }
+variant_health() { repeat 20 ctl host1 health; }
+variant_endpoints() { repeat 20 host_etcdctl host1 host1 endpoint health --cluster; }
+variant_backed_up() { variant_recover && grep -q 'skipping the snapshot' "$hosts_work/variant.out"; }
 variant_recover() { ctl "$subject" recover -y --settle 0 --reason 'benchmark'; }
 
 variant_script() {
@@ -117,6 +125,12 @@ variant_script() {
         await 1800 promote_subject && await 600 member_is_healthy "$subject"
 }
 
+# repeat COUNT COMMAND…
+repeat() {
+    local i
+    for ((i = 0; i < $1; i++)); do "${@:2}" || return 1; done
+}
+
 promote_subject() { host_etcdctl "$subject" "$(leader_host)" member promote "$(member_id "$subject")"; }
 
 # measure VARIANT: appends the duration in seconds to the variant's results.
@@ -128,6 +142,7 @@ measure() {
         await 30 test -s "$disk/perf.data" || die "perf did not start"
     fi
     start_time=$EPOCHREALTIME
+    : >"$hosts_work/variant.out"
     "variant_$1" >>"$hosts_work/variant.out" 2>&1 || die "$1 failed: $(tail -n 30 "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
     printf '%s\n' "$duration" >>"$results/results-$1"
@@ -137,7 +152,7 @@ measure() {
     if [ -n "$profile_directory" ]; then
         kill "$profiler_pid"
         wait "$profiler_pid"
-        print_profile >"$profile_directory/$1.txt"
+        { cat "$hosts_work/variant.out" && print_profile; } >"$profile_directory/$1.txt"
     fi
 }
 
@@ -211,6 +226,7 @@ run_empty_parts() {
         sleep 70
         for_each_host agent_memory_mib VmRSS >"$results/results-idle"
     fi
+    ! is_selected health || alternate measure_restart health endpoints
     if is_selected restart; then
         # Warm-up: the first rollout after the installation is slower.
         variant_rollout || die "the rollout failed: $(cat "$hosts_work/variant.out")"
@@ -219,18 +235,32 @@ run_empty_parts() {
 }
 
 run_large_parts() {
-    if is_selected backup; then
-        # A recent request file keeps the agent from requesting a rehearsal.
-        on_host "$subject" sh -c 'rm /etc/etcd-agent/backup.d/rehearsal && cd /var/lib/etcd-agent &&
-            install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal' || die "cannot disable the rehearsal"
-        alternate measure_snapshot backup save
-    fi
+    for_each_host disable_rehearsal || die "cannot disable the rehearsal"
+    ! is_selected backup || alternate measure_snapshot backup save
     if is_selected check; then
         on_host "$subject" test -e "$snapshot_file" || variant_save >/dev/null 2>&1 || die "cannot save a snapshot"
         alternate measure check sha256
     fi
     delete_snapshots
-    ! is_selected recover || alternate measure_recovery recover script
+    ! is_selected prefixes || alternate measure prefixes keys
+    if is_selected recover; then
+        alternate measure_recovery recover script
+        provide_recent_backup || die "cannot take a backup on $donor"
+        repeat "$rounds" measure_recovery backed_up
+    fi
+}
+
+# A recent request file keeps the agent from requesting a rehearsal.
+disable_rehearsal() {
+    on_host "$1" sh -c 'rm /etc/etcd-agent/backup.d/rehearsal && cd /var/lib/etcd-agent &&
+        install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal'
+}
+
+# The donor has no schedule, and so replaces no earlier record.
+provide_recent_backup() {
+    prepare_cluster && etcdctl_on "$donor" del /etcd-agent/backup/latest >/dev/null &&
+        ctl "$donor" backup now >/dev/null &&
+        on_host "$subject" sh -c 'echo ETCD_AGENT_BACKUP_INTERVAL=6h >>/etc/default/etcd-agent && systemctl restart etcd-agent'
 }
 
 # compare LABEL VARIANT BASELINE TARGET: prints nothing if the variant was not measured.
@@ -242,38 +272,45 @@ compare() {
 print_value() { printf '%-60s %6s   %s\n' "$1" "$2" "$(compare_to_target "$2" "$3")"; }
 
 print_summary() {
+    local variant
     printf '\nMedians of %s, with a database of %s MiB\n' "$rounds" "$mib"
-    compare 'time, backup now vs. etcdctl snapshot save' backup save 1.1
+    for variant in backup save check sha256 prefixes keys recover backed_up script health endpoints rollout loop; do
+        [ ! -e "$results/results-$variant" ] || printf '%-10s %8s s\n' "$variant" "$(median <"$results/results-$variant")"
+    done
+    compare 'time, backup now vs. etcdctl snapshot save' backup save 1.2
     compare 'time, recover vs. script' recover script 1.2
+    compare 'time, recover with a recent backup vs. script' backed_up script 0.8
+    compare 'time, health vs. etcdctl endpoint health' health endpoints 1
     compare 'time, db check vs. openssl sha256' check sha256 3
     compare 'p99 write latency, backup now vs. etcdctl snapshot save' backup-p99 save-p99 1
     compare 'time, rolling restart vs. shell loop' rollout loop 1.5
-    [ ! -e "$results/peak-memory" ] || print_value 'peak RSS, MiB' "$(sort -n "$results/peak-memory" | tail -n 1)" 70
+    [ ! -e "$results/peak-memory" ] || print_value 'peak RSS, MiB' "$(sort -n "$results/peak-memory" | tail -n 1)" 80
     ! is_selected idle || print_value 'idle RSS, MiB' "$(median <"$results/results-idle")" 52
     print_value 'package size, MB' "$(cat "$results/results-package")" 16
 }
 
 main() {
-    mib=1024 rounds=3 profile_directory='' parts=()
+    mib=1024 hosts=3 rounds=3 profile_directory='' parts=()
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
             --mib) mib=${2:-}; [ "$mib" -ge 1 ] 2>/dev/null || die "--mib needs a number"; shift 2 ;;
+            --hosts) hosts=${2:-}; [[ $hosts = [3-7] ]] || die "--hosts needs a number from 3 to 7"; shift 2 ;;
             --rounds) rounds=${2:-}; [ "$rounds" -ge 1 ] 2>/dev/null || die "--rounds needs a number"; shift 2 ;;
             --profile) profile_directory=${2:-}; mkdir -p "$profile_directory" || die "--profile needs a directory"; shift 2 ;;
-            idle | restart | backup | check | recover) parts+=("$1"); shift ;;
+            idle | health | restart | backup | check | prefixes | recover) parts+=("$1"); shift ;;
             *) usage >&2; exit 2 ;;
         esac
     done
-    [ ${#parts[@]} -gt 0 ] || parts=(idle restart backup check recover)
+    [ ${#parts[@]} -gt 0 ] || parts=(idle health restart backup check prefixes recover)
     [ -z "$profile_directory" ] || has_command perf || die "--profile requires perf (Debian: linux-perf)"
     disk=$(mktemp -d /var/tmp/etcd-agent-disk.XXXXXX)
     results=$disk/results
     trap 'rm -rf "$disk"' EXIT
     mkdir "$results"
-    if is_selected idle || is_selected restart; then with_cluster true run_empty_parts || exit 1; fi
-    if is_selected backup || is_selected check || is_selected recover; then
-        with_cluster create_large_database run_large_parts || exit 1
+    if is_selected idle || is_selected health || is_selected restart; then with_cluster "$hosts" true run_empty_parts || exit 1; fi
+    if is_selected backup || is_selected check || is_selected prefixes || is_selected recover; then
+        with_cluster 3 create_large_database run_large_parts || exit 1
     fi
     print_summary
 }

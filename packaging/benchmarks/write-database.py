@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """usage: write-database.py FILE MIB
 
-Writes an etcd database with 8 KiB values, for 'etcdctl snapshot restore --skip-hash-check'. This takes seconds per GiB,
+Writes an etcd database with a key for every 4 KiB, for 'etcdctl snapshot restore --skip-hash-check'. This takes seconds per GiB,
 whereas writing the keys to a cluster takes minutes. The file format is that of bbolt.
 """
 import os
@@ -12,8 +12,8 @@ PAGE_BYTES = 4096
 HEADER_BYTES = 16
 ELEMENT_BYTES = 16
 BRANCH, LEAF, META = 1, 2, 4
-VALUE = os.urandom(8000)
-KEYS_PER_LEAF = 2
+VALUE = os.urandom(4000)
+KEYS_PER_LEAF = 4
 PAGES_PER_LEAF = 4
 CHILDREN_PER_BRANCH = 100
 
