@@ -57,6 +57,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/remote.sh"
 # shellcheck source=packaging/tests/hosts/runbook.sh
 . "$lib_directory/runbook.sh"
+# shellcheck source=packaging/tests/hosts/release.sh
+. "$lib_directory/release.sh"
 # shellcheck source=packaging/tests/hosts/kubeadm.sh
 . "$lib_directory/kubeadm.sh"
 

@@ -62,6 +62,7 @@ all_scenarios() {
     scenarios_in guard.sh
     scenarios_in membership.sh
     scenarios_needing_tools
+    scenarios_in release.sh
     scenarios_in upgrade.sh
     scenarios_in procedures.sh
     scenarios_in platforms.sh
