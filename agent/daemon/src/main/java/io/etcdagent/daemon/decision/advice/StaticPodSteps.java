@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
@@ -117,14 +118,17 @@ final class StaticPodSteps {
                 new NextStep("If etcd does not start, read the kubelet's log", COMMANDS.status()).optional());
     }
 
+    /** Unlike {@code leave}, these commands stop the member before they remove it, so the others need a quorum of their own. */
     private boolean canSpellReplacement(NextStep step) {
+        RemainingQuorum others = RemainingQuorum.of(state.target())
+                .without(voter -> state.member().equals(Optional.of(voter)));
         return step.target() == null
                 && state.host()
                         .config()
                         .filter(config -> config.walDirectory().isEmpty()
                                 && !config.peerUrls().isEmpty())
                         .isPresent()
-                && !state.target().servingVoters().isEmpty();
+                && others.answer() == RemainingQuorum.Answer.YES;
     }
 
     /**
@@ -144,8 +148,7 @@ final class StaticPodSteps {
                         "[ $(uname -n) = "
                                 + ShellWords.quote(state.host().node().host()) + " ]",
                         "systemctl stop kubelet",
-                        // Without its etcd, the API server hangs, and so does the kubelet, until the join has timed
-                        // out.
+                        // Without its etcd, the API server hangs, and holds up the kubelet.
                         "{ pkill -KILL -x 'etcd|kube-apiserver' --ns 1 --nslist net || true; }",
                         moveAside(ManualCommands.MANIFEST.toString(), "/etc/kubernetes/etcd.yaml"),
                         moveAside(data, data),

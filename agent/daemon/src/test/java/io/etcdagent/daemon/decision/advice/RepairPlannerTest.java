@@ -35,6 +35,8 @@ import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -54,6 +56,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RepairAction;
 import java.net.URI;
+import java.nio.file.Path;
 import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
@@ -80,6 +83,21 @@ final class RepairPlannerTest {
     private static final Pattern NEEDS_UNIT = Pattern.compile(
             "etcd-agentctl (?!health|members|backup|alarms|remove|accept-rollback|unlock)|(?:systemctl|journalctl) [^;&]*etcd(?![-\\w])"
                     + "|: .*(?<![/\\w])(?:etcdctl|crictl) ");
+
+    private static final LocalMember POD_SETTINGS = new LocalMember(
+            EtcdSettings.of(
+                    Map.of(
+                            "name",
+                            "m1",
+                            "initial-advertise-peer-urls",
+                            ClusterFixture.peerUrl(1).toString()),
+                    "in a test",
+                    Path.of("/")),
+            Optional.empty(),
+            Optional.empty(),
+            Optional.empty(),
+            Optional.empty(),
+            Optional.empty());
 
     private enum Peers {
         HEALTHY,
@@ -213,7 +231,7 @@ final class RepairPlannerTest {
                     new SourcedValue<>(List.of(URI.create("http://127.0.0.1:2390")), "a test", true);
             return new Host(
                     new NodeIdentity("m1", "1", commands.unit(), "systemd", commands),
-                    Optional.empty(),
+                    Optional.of(POD_SETTINGS).filter(ignored -> commands.isStaticPod()),
                     Optional.of(new RebuildSource(Optional.empty(), 9)),
                     Optional.of(new PeerSettings(newUrl, true, Optional.of(List.of(ClusterFixture.peerUrl(1)))))
                             .filter(ignored -> complication == Complication.CHANGED_PEER_URL),
@@ -293,9 +311,11 @@ final class RepairPlannerTest {
     }
 
     @Test
-    void plan_staticPod_hasNoCommandThatNeedsUnit() {
+    void plan_staticPod_hasNoCommandThatNeedsUnitOrCostsQuorum() {
         commands = ManualCommands.STATIC_POD;
         enumerateSingleTroubles();
+        // kubeadm's replacement begins with a stop, which would cost this cluster its quorum.
+        enumerate(2, Peers.HEALTHY, Incident.NONE, Complication.NONE);
 
         assertEquals(Map.of(), violations);
     }
@@ -384,7 +404,8 @@ final class RepairPlannerTest {
                 if (commands.isStaticPod()) {
                     RepairPlanner.plan(state, gates).steps().stream()
                             .map(NextStep::text)
-                            .filter(NEEDS_UNIT.asPredicate())
+                            .filter(step -> NEEDS_UNIT.matcher(step).find()
+                                    || (step.contains("kubeadm join") && world.size() == 2 && world.isListed()))
                             .forEach(step -> violations.putIfAbsent(step, world + "\n"));
                     continue;
                 }
