@@ -66,7 +66,8 @@ restore_database() {
 
 create_large_database() {
     log "Creating a database of $mib MiB"
-    mount_disk && python3 "$here/write-database.py" "$disk/generated.db" "$mib" && for_each_host restore_database &&
+    # A tmpfs gets half of the memory by default, but this one holds two databases and a backup.
+    mount -o remount,size=80% "$hosts_work" && mount_disk && python3 "$here/write-database.py" "$disk/generated.db" "$mib" && for_each_host restore_database &&
         rm "$disk/generated.db"
 }
 
@@ -82,6 +83,7 @@ with_cluster() (
 
 teardown() {
     local directory
+    [ -z "${profiler_pid:-}" ] || kill "$profiler_pid" 2>/dev/null
     [ -z "${writer_pid:-}" ] || kill "$writer_pid" 2>/dev/null
     for directory in "${disk_directories[@]}"; do umount -l "$(host_root "$subject")$directory" 2>/dev/null; done
     hosts_teardown
@@ -135,7 +137,7 @@ promote_subject() { host_etcdctl "$subject" "$(leader_host)" member promote "$(m
 
 # measure VARIANT: appends the duration in seconds to the variant's results.
 measure() {
-    local duration start_time profiler_pid
+    local duration start_time
     if [ -n "$profile_directory" ]; then
         perf record --quiet --all-cpus --freq 499 --output "$disk/perf.data" &
         profiler_pid=$!
@@ -152,6 +154,7 @@ measure() {
     if [ -n "$profile_directory" ]; then
         kill "$profiler_pid"
         wait "$profiler_pid"
+        profiler_pid=
         { cat "$hosts_work/variant.out" && print_profile; } >"$profile_directory/$1.txt"
     fi
 }
@@ -256,12 +259,13 @@ disable_rehearsal() {
         install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal'
 }
 
-# The donor has no schedule, and so replaces no earlier record.
+# The donor is the first host with a schedule, so it takes the backup.
 provide_recent_backup() {
-    prepare_cluster && etcdctl_on "$donor" del /etcd-agent/backup/latest >/dev/null &&
-        ctl "$donor" backup now >/dev/null &&
-        on_host "$subject" sh -c 'echo ETCD_AGENT_BACKUP_INTERVAL=6h >>/etc/default/etcd-agent && systemctl restart etcd-agent'
+    prepare_cluster && schedule_backups "$donor" && await 1800 has_published_backup && schedule_backups "$subject"
 }
+
+schedule_backups() { on_host "$1" sh -c 'echo ETCD_AGENT_BACKUP_INTERVAL=6h >>/etc/default/etcd-agent && systemctl restart etcd-agent'; }
+has_published_backup() { sleep 1 && [ -n "$(etcdctl_on "$subject" get /etcd-agent/backup/latest 2>/dev/null)" ]; }
 
 # compare LABEL VARIANT BASELINE TARGET: prints nothing if the variant was not measured.
 compare() {
