@@ -9,6 +9,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
+import java.util.Objects;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -25,7 +26,7 @@ class RecoverySnapshotSimulationTest {
             scheduler.sleep(Duration.ofMinutes(1), "let an agent take the backup");
             String backupHost = fixture.hosts
                     .get(0)
-                    .call(api -> api.backups().get().latest())
+                    .call(api -> Objects.requireNonNull(api.backups().get().latest()))
                     .orElseThrow()
                     .host();
             SimulatedHost victim = fixture.hosts.stream()

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.etcdagent.datadir.files.CurrentUser;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -42,7 +43,11 @@ final class EtcdProcessesTest {
     }
 
     @AfterEach
-    void stopProcesses() {
+    void stopProcesses() throws IOException {
+        // JUnit fails to delete a link whose target disappears meanwhile.
+        for (Path link : Files.isDirectory(proc()) ? SafeFiles.list(proc()) : List.<Path>of()) {
+            Files.delete(link);
+        }
         for (Process process : started) {
             process.descendants().forEach(ProcessHandle::destroyForcibly);
             process.destroyForcibly();
