@@ -77,6 +77,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("members: etcd-\\d(, etcd-\\d)+", "members: <members>");
         // The real names, by which members are sorted, are not in the order of their replacements.
         addRule("etcd-3( and | or )etcd-2\\b(?! \\()", "etcd-2$1etcd-3");
+        addRule("(?m)^(! +hook-runnable +etcd-3: .*\\n.*\\n)(! +hook-runnable +etcd-1: .*\\n.*\\n)", "$2$1");
         // Either of two equally healthy members may be chosen.
         addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d \\(<id-\\d>\\)", "$1<member>");
         addRule("(?m)^(Last lines of the etcd log.*\\n)(  .*\\n)+", "$1  <etcd log>\n");
