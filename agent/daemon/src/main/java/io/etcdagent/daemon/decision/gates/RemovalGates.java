@@ -124,10 +124,9 @@ public final class RemovalGates {
                 ? fail(
                         member.get().label() + " is the local member.",
                         context.commands().isStaticPod()
-                                ? new NextStep(
+                                ? Steps.remove(
                                                 "To remove it once it is stopped",
-                                                "etcd-agentctl remove "
-                                                        + member.get().id().hex())
+                                                member.get().id())
                                         .on(NextStep.Scope.HEALTHY_HOST)
                                 : Steps.LEAVE.withPurpose("To remove it"))
                 : memberIdentified(context);

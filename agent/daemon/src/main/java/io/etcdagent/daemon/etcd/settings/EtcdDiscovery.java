@@ -301,20 +301,6 @@ public final class EtcdDiscovery {
         }
     }
 
-    static DiscoveryResult evaluate(
-            String unit,
-            EtcdCommand nextCommand,
-            Optional<EtcdCommand> runningCommand,
-            Path directory,
-            Optional<String> user,
-            List<ConfigProblem> problems) {
-        EtcdSettings nextSettings = settings(unit, nextCommand, directory, problems);
-        Optional<EtcdSettings> runningSettings = runningCommand.map(
-                process -> settings(unit, process, directory, problems).withSources(nextSettings));
-        return describe(
-                unit, nextCommand, nextSettings, runningSettings, runningCommand.orElse(nextCommand), user, problems);
-    }
-
     static DiscoveryResult describe(
             String unit,
             EtcdCommand nextCommand,
@@ -339,11 +325,6 @@ public final class EtcdDiscovery {
                 user,
                 runningSettings.isPresent(),
                 problems.stream().distinct().toList());
-    }
-
-    private static EtcdSettings settings(
-            String unit, EtcdCommand command, Path directory, List<ConfigProblem> problems) {
-        return settings(command, directory, readConfigFile(unit, command, directory, problems));
     }
 
     static EtcdSettings settings(EtcdCommand command, Path directory, Optional<ConfigFile> file) {

@@ -68,7 +68,7 @@ public record ManualCommands(String unit, String status, String log, String sett
     /**
      * Returns the command that shows the last lines of etcd's log that match.
      *
-     * @param pattern words, or alternatives that are separated by vertical bars
+     * @param pattern a regular expression that means the same in POSIX extended syntax and in PCRE
      */
     public String searchLog(String pattern) {
         return isStaticPod()

@@ -26,8 +26,11 @@ public final class ChildProcessDiscovery {
                     List.of(EtcdDiscovery.unreadable(environmentFile.toString(), environmentFile, e)));
         }
         EtcdCommand command = new EtcdCommand(List.of("etcd"), "", environment, false);
-        return EtcdDiscovery.evaluate(
-                binary.toString(), command, Optional.empty(), workingDirectory, Optional.empty(), new ArrayList<>());
+        String unit = binary.toString();
+        List<ConfigProblem> problems = new ArrayList<>();
+        EtcdSettings settings = EtcdDiscovery.settings(
+                command, workingDirectory, EtcdDiscovery.readConfigFile(unit, command, workingDirectory, problems));
+        return EtcdDiscovery.describe(unit, command, settings, Optional.empty(), command, Optional.empty(), problems);
     }
 
     /** Returns the command and settings of the next start. */
