@@ -7,6 +7,7 @@ import io.etcdagent.daemon.backup.BackupFiles.Backup;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.KeyValue;
@@ -38,7 +39,6 @@ import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
@@ -586,7 +586,9 @@ public final class Backups implements AutoCloseable {
                 .map(highest -> "The cluster may have lost data: the new backup has revision " + backup.revision()
                         + ", but " + highest.file() + " has revision " + highest.revision()
                         + ". Backups with a higher revision are kept (" + higherRevisions.size()
-                        + "). " + NextStep.findCause().text());
+                        + "). "
+                        + Steps.rebuild("To preview a restore", Optional.of(Path.of(highest.name())))
+                                .text() + " --dry-run");
     }
 
     /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */

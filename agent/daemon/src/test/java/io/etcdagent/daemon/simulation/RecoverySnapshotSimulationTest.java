@@ -45,7 +45,7 @@ class RecoverySnapshotSimulationTest {
             OperationView result = fixture.lastOperation(victim);
             assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
             assertTrue(
-                    result.message().contains(onFailedHost ? "A snapshot was saved" : "A recent backup took the place"),
+                    result.message().contains(onFailedHost ? "A snapshot was saved" : "This host has no snapshot"),
                     result.message());
         });
     }

@@ -39,9 +39,8 @@ final class StaticPodSteps {
 
     private static final ManualCommands COMMANDS = ManualCommands.STATIC_POD;
 
-    private static final String RUNBOOK = "/usr/share/doc/etcd-agent/runbook.md";
-    private static final String REPLACEMENT_GUIDE = RUNBOOK + "#replace-a-kubeadm-member";
-    private static final String RESTORE_GUIDE = RUNBOOK + "#restore-a-backup-with-kubeadm";
+    private static final String REPLACEMENT_GUIDE = ManualCommands.RUNBOOK + "#replace-a-kubeadm-member";
+    private static final String RESTORE_GUIDE = ManualCommands.RUNBOOK + "#restore-a-backup-with-kubeadm";
 
     /** The image's etcdctl is linked statically, so it runs on the host. */
     private static final String ETCDCTL =

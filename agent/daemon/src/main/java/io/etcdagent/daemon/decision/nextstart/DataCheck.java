@@ -40,8 +40,6 @@ final class DataCheck {
     private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
 
     private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
-    private static final String MOVED_DATA_REMEDY =
-            "Revert data-dir and wal-dir. To move the data instead, stop the member first";
 
     private final AtomicFile lastWalDirectory;
     private final Volumes volumes;
@@ -118,7 +116,7 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "etcd would start with the data in " + configuredWal + ", but its current data is in "
                             + runningWal.get() + ".",
-                    MOVED_DATA_REMEDY));
+                    movedDataRemedy(nextStart)));
         }
         List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
@@ -266,12 +264,17 @@ final class DataCheck {
         return cluster.members().stream().flatMap(list -> list.members().stream());
     }
 
+    private static String movedDataRemedy(NextStart nextStart) {
+        return "Revert data-dir and wal-dir. To move the data instead, "
+                + (nextStart.commands().isStaticPod() ? "stop the member first" : "run etcd-agentctl stop first");
+    }
+
     private static PreflightFinding noData(NextStart nextStart, Path directory, Optional<Path> runningWal)
             throws IOException {
         String message = "There is no data in " + directory + ", so etcd could bootstrap an empty cluster.";
         if (runningWal.isPresent() && hasWal(runningWal.get())) {
             return new PreflightFinding(
-                    Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", MOVED_DATA_REMEDY);
+                    Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", movedDataRemedy(nextStart));
         }
         String checkPath = CHECK_PATH_REMEDY
                 + (nextStart.isComplete()

@@ -123,7 +123,7 @@ public final class ConfigWarnings {
                                     + " ("
                                     + advertisedUrls.source()
                                     + "), which other hosts cannot reach. Their agents will report this member as unreachable and refuse restarts",
-                            "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to a reachable address, and restart the member"));
+                            "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to a reachable address, then run: etcd-agentctl restart"));
         }
         return problems;
     }

@@ -18,7 +18,10 @@ public record ManualCommands(String unit, String status, String log, String sett
     /** Where kubeadm writes the manifest of etcd's static pod. */
     public static final Path MANIFEST = Path.of("/etc/kubernetes/manifests/etcd.yaml");
 
-    public static final String KUBEADM_GUIDE = "/usr/share/doc/etcd-agent/runbook.md#use-the-agent-with-kubeadm";
+    /** Where the packages install the runbook. */
+    public static final String RUNBOOK = "/usr/share/doc/etcd-agent/runbook.md";
+
+    public static final String KUBEADM_GUIDE = RUNBOOK + "#use-the-agent-with-kubeadm";
 
     /** Has pgrep(1) select etcd's process. Other pods may run an etcd too, but not in the host's network. */
     public static final String POD_PROCESS = "-x etcd --ns 1 --nslist net";
@@ -71,10 +74,11 @@ public record ManualCommands(String unit, String status, String log, String sett
      * @param pattern a regular expression that means the same in POSIX extended syntax and in PCRE
      */
     public String searchLog(String pattern) {
-        return isStaticPod()
-                ? "grep -ihE " + ShellWords.quote(pattern)
-                        + " $(ls -tr /var/log/pods/kube-system_etcd-*/etcd/*.log) | tail -n 20"
-                : "journalctl -u " + ShellWords.quote(unit) + " -n 20 -g " + ShellWords.quote(pattern);
+        String search = isStaticPod()
+                ? "grep -ihE " + ShellWords.quote(pattern) + " $(ls -tr /var/log/pods/kube-system_etcd-*/etcd/*.log)"
+                : "journalctl -u " + ShellWords.quote(unit) + " --since -1d -g " + ShellWords.quote(pattern);
+        // With -n, older versions of journalctl search only the last lines of the log.
+        return search + " | tail -n 20";
     }
 
     /** Returns the systemctl command that stops or restarts etcd without waiting for the guard. */

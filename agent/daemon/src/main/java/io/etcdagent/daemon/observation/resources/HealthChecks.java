@@ -48,7 +48,7 @@ public record HealthChecks(
 
     /** etcd reloads certificates and keys on every handshake, but CA files only at startup (etcd issue 11555). */
     public static final String CA_ROTATION_GUIDE =
-            "To replace a CA, see /usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca";
+            "To replace a CA, see " + ManualCommands.RUNBOOK + "#renew-certificates-and-rotate-the-ca";
 
     /** Three times the measurement interval. */
     private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);

@@ -324,11 +324,13 @@ public final class RecoverOperation extends MemberReplacement {
         return result.withDetail(describeSnapshot());
     }
 
+    /** Gives no reason for a missing snapshot: it was skipped, as the events say, or has been deleted since. */
     private String describeSnapshot() {
         return memberData
                 .findSnapshot(run.id())
                 .map(file -> "A snapshot was saved before the recovery: " + file)
-                .orElse("A recent backup took the place of the snapshot before the recovery.");
+                .orElse(
+                        "This host has no snapshot from before the recovery. To see the latest backup, run: etcd-agentctl backup list");
     }
 
     // ---- resuming ----
