@@ -5,7 +5,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.etcdagent</groupId>
   <artifactId>etcd-agent-parent</artifactId>
-  <version>0.3.0-SNAPSHOT</version>
+  <version>0.3.0</version>
   <packaging>pom</packaging>
   <name>etcd-agent</name>
   <description>Keeps etcd members healthy on systemd hosts and restarts them one at a time.</description>
@@ -30,7 +30,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- Reproducible builds: every archive entry gets this timestamp. -->
-    <project.build.outputTimestamp>2026-12-29T00:00:00Z</project.build.outputTimestamp>
+    <project.build.outputTimestamp>2026-12-31T00:00:00Z</project.build.outputTimestamp>
 
     <!-- jetcd 0.8.7 pulls in both Netty 4.1 and 4.2 (192 duplicate classes). This gRPC version is built against
          Netty 4.2, so all dependencies converge on one Netty. -->
