@@ -12,7 +12,7 @@ scenario_rollout_pauses_on_start_failure() {
     # The preflight passes, because the hook adds the invalid setting after etcd has stopped.
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
-        assert output_contains unit-active && assert output_contains settings-rejected && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused || return 1
+        assert output_contains unit-active && assert output_contains 'the cause is in its settings' && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused || return 1
     alerts_fire EtcdOperationFailed EtcdNodeUnavailable || return 1
     # The rollout is stored in etcd, so it omits log excerpts. Only the member's local agent shows them.
     assert exits_with 1 ctl "$follower" diagnose && assert output_contains banana || return 1
