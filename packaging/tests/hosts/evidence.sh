@@ -15,6 +15,13 @@ scenario_evidence_changed_settings() {
     done
 }
 
+scenario_evidence_unrelated_change_keeps_fix() {
+    assert await 120 on_host_quietly host3 test -s /var/lib/etcd-agent/last-good.json && assert append_setting ETCD_MAX_WALS=7 host3 &&
+        assert on_host host3 sh -c "systemctl stop etcd; chown root $(data_directory)/member/snap/db; systemctl start --no-block etcd" &&
+        mentions host3 'Undo that change.*chown' && run_printed_step host3 chown && assert remove_setting ETCD_MAX_WALS host3 &&
+        assert exits_with 0 ctl host3 start --settle 0 && ends_incident
+}
+
 # A renewal is no news, and does not become a suspect in a later incident.
 scenario_evidence_changed_files() {
     local ssl=/etc/ssl/etcd/ssl saved

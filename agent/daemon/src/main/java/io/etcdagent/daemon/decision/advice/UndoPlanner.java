@@ -3,6 +3,7 @@ package io.etcdagent.daemon.decision.advice;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
@@ -23,6 +24,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Puts the undoing of a change on this host ahead of a plan. A change is only a suspect, so it gives way to whatever is
@@ -110,14 +112,27 @@ final class UndoPlanner {
                                             .optional())
                                     : List.of());
         }
-        return plan.or(otherwise.steps().stream()
-                .limit(otherwise.action() == RepairAction.FIX_MANUALLY ? 1 : 0)
-                .filter(step -> !step.purpose().isEmpty())
-                .map(step -> step.withPurpose("If that does not help, or was intended, "
-                                + Character.toLowerCase(step.purpose().charAt(0))
-                                + step.purpose().substring(1))
-                        .optional())
-                .toList());
+        return plan.or(alternativeFix(otherwise));
+    }
+
+    /** A change may be a coincidence, so it must not hide the fix for the error with which etcd has exited. */
+    private List<NextStep> alternativeFix(Plan otherwise) {
+        List<NextStep> fix = state.remedy()
+                .filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY)
+                .map(Remedy::steps)
+                .orElse(otherwise.steps().stream()
+                        .limit(otherwise.action() == RepairAction.FIX_MANUALLY ? 1 : 0)
+                        .toList());
+        if (fix.isEmpty() || fix.get(0).purpose().isEmpty()) {
+            return List.of();
+        }
+        String purpose = fix.get(0).purpose();
+        NextStep first = fix.get(0)
+                .withPurpose("If that does not help, or was intended, " + Character.toLowerCase(purpose.charAt(0))
+                        + purpose.substring(1));
+        return Stream.concat(Stream.of(first), fix.stream().skip(1))
+                .map(NextStep::optional)
+                .toList();
     }
 
     private Plan undo(Optional<NextStep> apply) {
