@@ -146,13 +146,13 @@ hosts-3.3: $(native) etcd-3.3
 hosts-3.7: $(native) etcd-3.7
 	$(job) hosts 11 host_tests 300 --etcd 3.7 rolling_restart_under_load backup_rehearsal_and_corruption
 layouts: $(native)
-	$(job) hosts 15 host_tests 300 --etcd 3.5 --suite layouts
+	$(job) hosts 22 host_tests 300 --etcd 3.5 --suite layouts
 debian-13: packages image-trixie etcd-3.5 etcd-3.5.37
 	$(job) hosts 20 host_tests 450 --release trixie --etcd 3.5.37 --suite platforms
 systemd-247: packages image-bullseye etcd-3.5
 	$(job) hosts 10 host_tests 300 --release bullseye --etcd 3.5 least_privilege platform_unit platform_helper_unavailable
 power-cuts: $(native)
-	$(job) hosts 22 host_tests 600 --suite power_cuts
+	$(job) hosts 30 host_tests 600 --suite power_cuts
 large-database: $(native)
 	$(job) hosts 18 host_tests 600 --etcd 3.5 --suite large_database
 guard: $(native) promtool
