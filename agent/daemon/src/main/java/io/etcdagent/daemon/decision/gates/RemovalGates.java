@@ -144,7 +144,9 @@ public final class RemovalGates {
                             new NextStep("To stop it", commands.stop()).on(member.hostName()))
                     .withCause(GateId.MEMBER_IDENTIFIED);
         }
-        NextStep stopEtcd = new NextStep("If that host has no agent", commands.stop())
+        NextStep stopEtcd = new NextStep(
+                        "If that host has no agent",
+                        ManualCommands.systemd(commands.unit()).stop())
                 .on(member.hostName())
                 .optional();
         if (cluster.status(member.id()).isEmpty()) {
