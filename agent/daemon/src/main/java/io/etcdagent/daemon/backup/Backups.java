@@ -587,8 +587,8 @@ public final class Backups implements AutoCloseable {
                         + ", but " + highest.file() + " has revision " + highest.revision()
                         + ". Backups with a higher revision are kept (" + higherRevisions.size()
                         + "). "
-                        + Steps.rebuild("To preview a restore", Optional.of(Path.of(highest.name())))
-                                .text() + " --dry-run");
+                        + Steps.dryRun(Steps.rebuild("To preview a restore", Optional.of(Path.of(highest.name()))))
+                                .text());
     }
 
     /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */

@@ -214,9 +214,7 @@ public final class JoinGates {
                 GateId.CLUSTER_REACHABLE,
                 endpoint + " belongs to cluster " + actualId.hex() + ", not to the confirmed cluster " + expectedId
                         + ".",
-                new NextStep(
-                        "To see that cluster",
-                        "etcd-agentctl join " + ShellWords.quote(endpoint.toString()) + " --dry-run"));
+                Steps.dryRun(Steps.join(endpoint)).withPurpose("To see that cluster"));
     }
 
     /** Returns the failed gate for a host that runs an active member of a multi-member cluster. */
