@@ -151,8 +151,9 @@ final class RolloutAuthorizationIT {
         List<GateView> gates = assertThrows(AgentProblemException.class, () -> first.startRollout(request(second)))
                 .gates();
         assertEquals(
-                List.of(GateId.CLUSTER_KEY.wireName()),
+                List.of(GateId.CLUSTER_KEY.wireName(), GateId.ALL_HOSTS_CHECKED.wireName()),
                 gates.stream().map(GateView::name).toList());
+        assertEquals(GateId.CLUSTER_KEY.wireName(), gates.get(1).causedBy());
         return gates.get(0);
     }
 
