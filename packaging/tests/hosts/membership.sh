@@ -29,7 +29,9 @@ scenario_standby_learner() {
         assert on_host "$spare" systemctl start etcd || return 1
     await 10 agent_reports_healthy "$voter"
     assert exits_with 0 ctl "$voter" health && assert await 30 agent_reports_healthy "$spare" && assert exits_with 0 ctl "$spare" health &&
-        pid=$(main_pid "$spare" etcd) && assert exits_with 0 ctl "$voter" rolling-restart -y --settle 0 && assert [ "$(main_pid "$spare" etcd)" != "$pid" ] &&
+        assert on_host "$spare" systemctl restart etcd-agent || return 1
+    # The learner is included although its agent has only just started.
+    pid=$(main_pid "$spare" etcd) && assert exits_with 0 ctl "$voter" rolling-restart -y --settle 0 && assert [ "$(main_pid "$spare" etcd)" != "$pid" ] &&
         assert exits_with 0 ctl "$voter" defragment --cluster --dry-run || return 1
     # etcd allows no second learner.
     assert on_host "$voter" sh -c "systemctl stop etcd && rm -r $(data_directory)/member" &&

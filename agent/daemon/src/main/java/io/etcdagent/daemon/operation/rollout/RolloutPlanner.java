@@ -54,6 +54,9 @@ public final class RolloutPlanner {
      */
     private static final Duration AGENT_REGISTRATION_TIMEOUT = Duration.ofSeconds(6);
 
+    /** The same for learners, before that wait. It is shorter, because a learner may have no agent on purpose. */
+    private static final Duration LEARNER_REGISTRATION_TIMEOUT = Duration.ofSeconds(2);
+
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
     private static final NextStep CHECK_HEALTH = new NextStep("To check the cluster", "etcd-agentctl health");
 
@@ -206,10 +209,12 @@ public final class RolloutPlanner {
             return learners;
         }
         try {
-            List<String> registered =
-                    registry.agents().stream().map(AgentView::memberId).toList();
+            List<String> missing = awaitAgents(
+                    learners.stream().map(learner -> learner.id().hex()).toList(),
+                    agent -> true,
+                    time.after(LEARNER_REGISTRATION_TIMEOUT));
             return learners.stream()
-                    .filter(learner -> !registered.contains(learner.id().hex()))
+                    .filter(learner -> missing.contains(learner.id().hex()))
                     .toList();
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e);
@@ -413,7 +418,7 @@ public final class RolloutPlanner {
         }
         List<String> missing;
         try {
-            missing = awaitAgents(members, agent -> true, deadline);
+            missing = awaitAgentsOf(members, agent -> true, deadline);
         } catch (CoordinationException e) {
             return GateView.fail(GateId.ALL_AGENTS_RUNNING, e.getMessage(), CHECK_HEALTH);
         }
@@ -437,7 +442,7 @@ public final class RolloutPlanner {
                 return GateView.fail(GateId.CLUSTER_KEY, "Cannot compare the cluster keys of all agents.")
                         .withCause(GateId.ALL_AGENTS_RUNNING);
             }
-            List<String> mismatched = awaitAgents(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
+            List<String> mismatched = awaitAgentsOf(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
             return mismatched.isEmpty()
                     ? GateView.pass(GateId.CLUSTER_KEY, "All agents have the same cluster key.")
                     : GateView.fail(
@@ -453,28 +458,36 @@ public final class RolloutPlanner {
         }
     }
 
-    /** Waits until every member has a matching agent, and returns the members that have none at the deadline. */
-    private List<String> awaitAgents(List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline)
+    /** Like {@link #awaitAgents}, but returns the members' labels. */
+    private List<String> awaitAgentsOf(List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline)
+            throws CoordinationException {
+        List<String> missing =
+                awaitAgents(members.stream().map(RolloutMemberView::id).toList(), filter, deadline);
+        return members.stream()
+                .filter(member -> missing.contains(member.id()))
+                .map(Rollout::label)
+                .toList();
+    }
+
+    /** Waits until every member has a matching agent, and returns the IDs of those that have none at the deadline. */
+    private List<String> awaitAgents(List<String> memberIds, Predicate<AgentView> filter, Deadline deadline)
             throws CoordinationException {
         try {
             return Poller.of(time, POLL_INTERVAL)
-                    .poll(deadline, () -> findMembersWithoutAgent(members, filter), List::isEmpty);
+                    .poll(deadline, () -> findMembersWithoutAgent(memberIds, filter), List::isEmpty);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return members.stream().map(Rollout::label).toList();
+            return memberIds;
         }
     }
 
-    private List<String> findMembersWithoutAgent(List<RolloutMemberView> members, Predicate<AgentView> filter)
+    private List<String> findMembersWithoutAgent(List<String> memberIds, Predicate<AgentView> filter)
             throws CoordinationException {
         Set<String> registered = registry.agents().stream()
                 .filter(filter)
                 .map(AgentView::memberId)
                 .collect(Collectors.toSet());
-        return members.stream()
-                .filter(member -> !registered.contains(member.id()))
-                .map(Rollout::label)
-                .toList();
+        return memberIds.stream().filter(id -> !registered.contains(id)).toList();
     }
 
     /** Checks the hook on this node. {@link HostChecks} asks the others. */
