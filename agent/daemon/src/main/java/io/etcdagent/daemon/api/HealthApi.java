@@ -11,6 +11,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -44,6 +45,9 @@ public final class HealthApi implements AgentApi.Health {
 
     /** How long to wait for the preflight check. On timeout, the report contains the previous result. */
     private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
+
+    /** The same for another attempt to read the rollout. */
+    private static final Duration ROLLOUT_TIMEOUT = Duration.ofMillis(500);
 
     /** Limits the number of requests waiting for a refresh, so that they cannot exhaust the worker threads. */
     private final Semaphore refreshPermits = new Semaphore(2);
@@ -95,6 +99,9 @@ public final class HealthApi implements AgentApi.Health {
         try {
             preflightDone.await(preflightDeadline.remaining());
             HealthObservation observation = monitor.latest();
+            if (observation.cluster().quorum() == Quorum.SERVING) {
+                reports.rollouts().retryFailedPoll(time.after(ROLLOUT_TIMEOUT));
+            }
             HealthReport report = reports.of(observation);
             return needsDiagnosis(report) ? diagnose(observation).orElseGet(() -> withoutDiagnosis(report)) : report;
         } catch (InterruptedException e) {

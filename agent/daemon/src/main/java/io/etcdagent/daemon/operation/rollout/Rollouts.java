@@ -6,8 +6,10 @@ import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.DedupLogger;
 import io.etcdagent.daemon.host.time.Loop;
+import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.OperationServices;
@@ -45,6 +47,9 @@ public final class Rollouts implements AutoCloseable {
 
     /** The poll interval until the local member is identified. Nothing can be read from etcd before that. */
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(300);
+
+    /** The poll interval after a failure, while a caller is waiting. */
+    private static final Duration RETRY_INTERVAL = Duration.ofMillis(50);
 
     /** Writes are retried because they conflict with the progress updates of other agents. */
     private static final int MAX_WRITE_ATTEMPTS = 10;
@@ -234,6 +239,15 @@ public final class Rollouts implements AutoCloseable {
     /** Returns the error of the last poll, or empty if it succeeded. */
     public Optional<String> lastError() {
         return Optional.ofNullable(lastError);
+    }
+
+    /**
+     * Repeats a poll that has failed, and waits until one succeeds or the deadline expires. Just after the agent has
+     * started or the quorum has returned, {@link #lastError} is about a state that has passed.
+     */
+    public void retryFailedPoll(Deadline deadline) throws InterruptedException {
+        Poller.of(time, RETRY_INTERVAL)
+                .poll(deadline, this::lastError, error -> error.isEmpty() || formatError != null, error -> loop.wake());
     }
 
     /** Reads the recent rollouts from etcd, latest first. */
