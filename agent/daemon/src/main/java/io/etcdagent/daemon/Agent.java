@@ -235,9 +235,8 @@ public final class Agent implements AutoCloseable {
         preflightMonitor = new PreflightMonitor(
                 this::rememberVolumes,
                 () -> runPreflight(latestView()),
-                () -> pendingRestart
-                        .check(cluster.health().runningUnit())
-                        .toView(host.identity().manualCommands()),
+                () -> pendingRestart.check(cluster.health().runningUnit()),
+                host.identity().manualCommands(),
                 cluster::latestView,
                 time);
         evidence = new EvidenceMonitor(

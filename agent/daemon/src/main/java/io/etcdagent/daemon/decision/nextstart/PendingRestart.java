@@ -47,7 +47,8 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
                         .orElse("etcd is running with the current binary, settings and CA files.");
     }
 
-    public CheckView toView(ManualCommands commands) {
+    /** Returns the health check. It suggests no restart that the preflight would refuse. */
+    CheckView toView(ManualCommands commands, PreflightReport preflight) {
         CheckState state = isPending() || reloadNeeded
                 ? CheckState.WARNING
                 : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
@@ -60,14 +61,14 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
                 "count",
                 "etcd applies changes to its binary, settings and CA files only when it starts, which may be after a"
                         + " crash or a reboot.",
-                remedy(commands));
+                remedy(commands, preflight));
     }
 
-    private @Nullable String remedy(ManualCommands commands) {
+    private @Nullable String remedy(ManualCommands commands, PreflightReport preflight) {
         if (reloadNeeded) {
             return RELOAD.purpose() + ": " + RELOAD.command();
         }
-        if (!isPending()) {
+        if (!isPending() || !preflight.restartBlockers().isEmpty()) {
             return null;
         }
         return commands.isStaticPod()

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
@@ -45,14 +46,15 @@ public final class PreflightMonitor implements AutoCloseable {
 
     private final Runnable rememberVolumes;
     private final Supplier<PreflightReport> preflight;
-    private final Supplier<CheckView> pendingRestart;
+    private final Supplier<PendingRestart> pendingRestart;
+    private final ManualCommands commands;
     private final Supplier<ClusterView> cluster;
     private final Time time;
     private final Loop loop;
     private final AtomicReference<List<Time.Signal>> pendingRefreshes = new AtomicReference<>(List.of());
     private volatile PreflightReport latestReport = PreflightReport.PASSED;
     private volatile @Nullable CheckView preflightCheck;
-    private volatile @Nullable CheckView pendingRestartCheck;
+    private volatile @Nullable PendingRestart latestPendingRestart;
 
     /**
      * The last invocation in which the member responded. Null before the first health check. Confined to the health
@@ -68,11 +70,13 @@ public final class PreflightMonitor implements AutoCloseable {
     public PreflightMonitor(
             Runnable rememberVolumes,
             Supplier<PreflightReport> preflight,
-            Supplier<CheckView> pendingRestart,
+            Supplier<PendingRestart> pendingRestart,
+            ManualCommands commands,
             Supplier<ClusterView> cluster,
             Time time) {
         this.rememberVolumes = rememberVolumes;
         this.pendingRestart = pendingRestart;
+        this.commands = commands;
         this.preflight = preflight;
         this.cluster = cluster;
         this.time = time;
@@ -94,7 +98,7 @@ public final class PreflightMonitor implements AutoCloseable {
         }
         // Check for a pending restart first. After a change, the preflight runs etcd, which may exceed the caller's
         // timeout.
-        pendingRestartCheck = pendingRestart.get();
+        latestPendingRestart = pendingRestart.get();
         latestReport = preflight.get();
         CheckView view = toView(latestReport, cluster.get());
         preflightCheck = view;
@@ -144,7 +148,9 @@ public final class PreflightMonitor implements AutoCloseable {
 
     /** Returns the {@code preflight} and {@code restart-pending} health checks, omitting any without a result. */
     public List<CheckView> latestChecks() {
-        return Stream.concat(Stream.ofNullable(preflightCheck), Stream.ofNullable(pendingRestartCheck))
+        return Stream.concat(
+                        Stream.ofNullable(preflightCheck),
+                        Stream.ofNullable(latestPendingRestart).map(pending -> pending.toView(commands, latestReport)))
                 .toList();
     }
 

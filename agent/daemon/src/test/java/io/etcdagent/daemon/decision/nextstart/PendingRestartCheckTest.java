@@ -161,14 +161,16 @@ final class PendingRestartCheckTest {
         assertTrue(result.reasons().get(0).contains(subject.toString()), result::toString);
         assertEquals(
                 CheckState.WARNING,
-                result.toView(ClusterFixture.MANUAL_COMMANDS).state());
+                result.toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
+                        .state());
     }
 
     private void assertUnknown() throws IOException {
         PendingRestart result = check();
         assertEquals(
                 CheckState.UNKNOWN,
-                result.toView(ClusterFixture.MANUAL_COMMANDS).state(),
+                result.toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
+                        .state(),
                 result::toString);
     }
 
@@ -287,7 +289,8 @@ final class PendingRestartCheckTest {
         assertTrue(check().error().isPresent());
         assertEquals(
                 CheckState.WARNING,
-                check().toView(ClusterFixture.MANUAL_COMMANDS).state());
+                check().toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
+                        .state());
 
         unitProperties = "DropInPaths=" + dropIn;
         assertPending("definition");
@@ -298,12 +301,14 @@ final class PendingRestartCheckTest {
         unitProperties = "NeedDaemonReload=yes";
         start();
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS).remedy())
+        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
+                        .remedy())
                 .endsWith("systemctl daemon-reload"));
 
         unitProperties = "";
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS).remedy())
+        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
+                        .remedy())
                 .endsWith("--if-required"));
     }
 
