@@ -22,6 +22,33 @@ scenario_evidence_unrelated_change_keeps_fix() {
         assert exits_with 0 ctl host3 start --settle 0 && ends_incident
 }
 
+# Data that has yet to be moved is not lost, whether the setting is changed before the stop or after it.
+scenario_evidence_data_moved_during_maintenance() {
+    local new=/var/lib/etcd/moved
+    assert await 120 on_host_quietly host3 test -s /var/lib/etcd-agent/last-good.json && assert append_setting "ETCD_DATA_DIR=$new" host3 &&
+        mentions host3 'move the data' && assert exits_with 3 ctl host3 restart && assert exits_with 0 ctl host3 stop &&
+        mentions host3 'ETCD_DATA_DIR in .*Next: Undo that change.*move it there' && assert on_host host3 mv "$(data_directory)" "$new" &&
+        mentions host3 'degraded: host3 .*Next: to start the member' && assert on_host host3 mv "$new" "$(data_directory)" || return 1
+    sed -i '$d' "$(host_root host3)$(settings_file)" && assert append_setting ETCD_MAX_WALS=7 host3 &&
+        mentions host3 'Next: to start the member' && assert output_lacks Changed && assert remove_setting ETCD_MAX_WALS host3 || return 1
+    assert append_setting "ETCD_WAL_DIR=$new" host3 && assert on_host host3 systemctl restart etcd-agent &&
+        mentions host3 'ETCD_WAL_DIR in .*Next: Undo that change' && assert remove_setting ETCD_WAL_DIR host3 &&
+        run_printed_step host3 start && ends_incident
+}
+
+scenario_evidence_no_restart_that_would_be_refused() {
+    assert append_setting ETCD_MAX_WALS=7 host3 && mentions host3 'rolling-restart --if-required' &&
+        assert append_setting ETCD_WAL_DIR=/var/lib/etcd/moved host3 && mentions host3 'Revert data-dir' && assert output_lacks rolling-restart &&
+        assert remove_setting ETCD_WAL_DIR host3 && assert remove_setting ETCD_MAX_WALS host3
+}
+
+scenario_evidence_first_health_is_current() {
+    for _ in 1 2 3; do
+        assert exits_with 0 on_host host3 sh -c 'systemctl reset-failed etcd-agent; systemctl restart etcd-agent && etcd-agentctl health' &&
+            assert output_lacks rollout || return 1
+    done
+}
+
 # A renewal is no news, and does not become a suspect in a later incident.
 scenario_evidence_changed_files() {
     local ssl=/etc/ssl/etcd/ssl saved

@@ -20,10 +20,8 @@ import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
-import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Stream;
 
 /**
@@ -31,10 +29,6 @@ import java.util.stream.Stream;
  * proven and cannot be its effect. Performs no I/O.
  */
 final class UndoPlanner {
-
-    /** The settings that decide where etcd looks for its data. */
-    private static final Set<ConfigItem> STORAGE =
-            Set.of(ConfigItem.setting("data-dir"), ConfigItem.setting("wal-dir"));
 
     private final Assessment state;
     private final GatePreview gates;
@@ -89,7 +83,7 @@ final class UndoPlanner {
     }
 
     private boolean movesData() {
-        return !Collections.disjoint(change.clues().items(), STORAGE);
+        return change.clues().items().stream().anyMatch(ConfigItem::locatesData);
     }
 
     private Plan undoOr(Plan otherwise) {

@@ -56,7 +56,7 @@ public final class EvidenceMonitor implements AutoCloseable {
     /** etcd's warnings within this time after a member has come or gone are about that. */
     private static final Duration SETTLE_TIME = Duration.ofSeconds(3);
 
-    private record Check(ClusterView view, UnitState unit, boolean onDemand, Time.Signal done) {}
+    private record Check(ClusterView view, UnitState unit, Intent intent, boolean onDemand, Time.Signal done) {}
 
     private final ChangeTracker changes;
     private final EtcdUnit unit;
@@ -93,11 +93,11 @@ public final class EvidenceMonitor implements AutoCloseable {
      */
     public ClusterView apply(ClusterView view, Optional<UnitState> state, Intent intent, boolean onDemand)
             throws InterruptedException {
-        // An operation checks many times a second, and an operator who has stopped the member is still editing.
-        if (state.isEmpty() || intent == Intent.OPERATING || intent == Intent.KEEP_STOPPED) {
+        // An operation checks many times a second.
+        if (state.isEmpty() || intent == Intent.OPERATING) {
             return view;
         }
-        Check check = new Check(view, state.get(), onDemand, time.signal());
+        Check check = new Check(view, state.get(), intent, onDemand, time.signal());
         pending.set(Optional.of(check));
         loop.wake();
         boolean unwell = view.isLocalMemberUnwell();
@@ -110,7 +110,7 @@ public final class EvidenceMonitor implements AutoCloseable {
 
     private Duration poll() {
         pending.getAndSet(Optional.empty()).ifPresent(check -> {
-            change = changes.check(check.view(), check.unit(), check.onDemand());
+            change = changes.check(check.view(), check.unit(), check.intent() == Intent.KEEP_STOPPED, check.onDemand());
             updateWarning(check);
             check.done().raise();
         });

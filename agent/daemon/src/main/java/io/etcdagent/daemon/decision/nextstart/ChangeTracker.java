@@ -33,7 +33,8 @@ import org.slf4j.LoggerFactory;
  * Keeps the last {@link MemberSetup} with which the local member worked, and tells what has changed since while the
  * member is unwell. Not thread-safe, and blocks on files.
  *
- * <p>Only a change that came before the trouble is a suspect. A later one is an attempt to repair it.
+ * <p>Only a change that came before the trouble is a suspect. A later one is an attempt to repair it. During
+ * maintenance, the operator is still editing, so the only suspect is a new location of the data: it makes intact data look lost.
  */
 public final class ChangeTracker {
 
@@ -89,11 +90,14 @@ public final class ChangeTracker {
      * Returns a {@link Symptom#CHANGED} finding if the member is unwell and has a suspect change.
      *
      * @param view with the findings of all agents
+     * @param inMaintenance whether an operator has had the agent stop the member
      * @param onDemand whether a caller is waiting, who may just have edited a file
      */
-    public Optional<Finding> check(ClusterView view, UnitState unit, boolean onDemand) {
+    public Optional<Finding> check(ClusterView view, UnitState unit, boolean inMaintenance, boolean onDemand) {
         boolean unwell = view.isLocalMemberUnwell();
-        boolean stopped = unit.activeState() == ActiveState.INACTIVE || unit.activeState() == ActiveState.DEACTIVATING;
+        boolean stopped = inMaintenance
+                || unit.activeState() == ActiveState.INACTIVE
+                || unit.activeState() == ActiveState.DEACTIVATING;
         if (!unwell) {
             onset = Optional.empty();
             suspects = Optional.empty();
@@ -102,7 +106,8 @@ public final class ChangeTracker {
             onset = stopped ? Optional.empty() : Optional.of(time.after(ONSET));
         }
         boolean lasting = onset.filter(Deadline::isExpired).isPresent();
-        List<Object> current = List.of(unwell, lasting, unit.isInRestartLoop() ? "" : unit.invocationId());
+        List<Object> current =
+                List.of(unwell, lasting, inMaintenance, unit.isInRestartLoop() ? "" : unit.invocationId());
         boolean moved = !current.equals(circumstances);
         circumstances = current;
         if (moved) {
@@ -117,7 +122,8 @@ public final class ChangeTracker {
                 log.debug("Cannot read what etcd runs with: {}", e.getMessage());
             }
         }
-        return finding;
+        return finding.filter(
+                change -> !inMaintenance || change.clues().items().stream().anyMatch(ConfigItem::locatesData));
     }
 
     private void read(ClusterView view, UnitState unit, boolean unwell, boolean lasting) throws UnitException {

@@ -265,8 +265,10 @@ final class DataCheck {
     }
 
     private static String movedDataRemedy(NextStart nextStart) {
-        return "Revert data-dir and wal-dir. To move the data instead, "
-                + (nextStart.commands().isStaticPod() ? "stop the member first" : "run etcd-agentctl stop first");
+        return "Revert data-dir and wal-dir, or move the data "
+                + (nextStart.commands().isStaticPod()
+                        ? "while etcd is stopped"
+                        : "between etcd-agentctl stop and etcd-agentctl start");
     }
 
     private static PreflightFinding noData(NextStart nextStart, Path directory, Optional<Path> runningWal)

@@ -50,6 +50,11 @@ public record ConfigItem(String key) {
         return key.startsWith("ETCD_") || key.startsWith(FILE_PREFIX);
     }
 
+    /** Returns whether it decides where etcd looks for its data. */
+    public boolean locatesData() {
+        return equals(setting("data-dir")) || equals(setting("wal-dir"));
+    }
+
     /** Returns whether a running etcd reads it again for each connection, as it does certificates and keys. */
     public boolean isReloaded() {
         return key.matches("file:.*_(?:CERT|KEY|CRL)_FILE");

@@ -93,7 +93,11 @@ public final class HealthReporter {
         all.addAll(nodeReasons);
         boolean hasProblem = !all.isEmpty();
         if (hasProblem) {
-            all.addAll(1, describeChanges(view));
+            Reason headline = all.stream()
+                    .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
+                    .findFirst()
+                    .orElse(all.get(0));
+            all.addAll(all.indexOf(headline) + 1, describeChanges(view));
         }
         // A finding of this host that is also one of its checks is reported as that check.
         view.findings().stream()

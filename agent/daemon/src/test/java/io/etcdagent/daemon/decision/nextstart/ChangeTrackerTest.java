@@ -46,6 +46,7 @@ final class ChangeTrackerTest {
     private Path certificate;
     private ChangeTracker tracker;
     private int starts;
+    private boolean inMaintenance;
     private Optional<NextStart.Pod> pod = Optional.empty();
     private List<ConfigProblem> errors = List.of();
 
@@ -97,7 +98,7 @@ final class ChangeTrackerTest {
     }
 
     private List<String> check(ClusterView view, ActiveState state) {
-        return tracker.check(view, ClusterFixture.unit(state, Optional.of("run" + starts)), true)
+        return tracker.check(view, ClusterFixture.unit(state, Optional.of("run" + starts)), inMaintenance, true)
                 .map(finding -> finding.clues().details())
                 .orElse(List.of());
     }
@@ -204,6 +205,30 @@ final class ChangeTrackerTest {
         check(WELL, ActiveState.ACTIVE);
 
         assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+
+    /** A unit whose stop was not clean is left in the state "failed". */
+    @ParameterizedTest
+    @CsvSource({
+        "ETCD_DATA_DIR, INACTIVE, 1",
+        "ETCD_WAL_DIR, FAILED, 1",
+        "ETCD_NAME, INACTIVE, 0",
+        "ETCD_NAME, FAILED, 0"
+    })
+    void check_editDuringMaintenance_isShownBeforeStartOnlyIfItMovesData(
+            String name, ActiveState state, int expectedChanges) {
+        inMaintenance = true;
+        check(DOWN, state);
+        nanos.addAndGet(ChangeTracker.ONSET.multipliedBy(2).toNanos());
+        check(DOWN, state);
+        variables.put(name, "new");
+
+        assertEquals(expectedChanges, check(DOWN, state).size());
+
+        inMaintenance = false;
+        starts++;
+
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
     }
 
     @ParameterizedTest
