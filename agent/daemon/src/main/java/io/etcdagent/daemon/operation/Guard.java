@@ -75,6 +75,7 @@ public final class Guard {
 
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(7);
     private static final Duration LOCK_RETRY_DELAY = Duration.ofMillis(300);
+    private static final Duration CLEANUP_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(2);
 
     /** An operation that loses the race for the restart lock leaves the queue after this time. */
@@ -313,6 +314,10 @@ public final class Guard {
             operations.cancel(id);
         }
         poller.await(time.after(OPERATION_TIMEOUT), () -> !events.isRunning());
+        if (events.view().state() == OperationState.FAILED) {
+            // Operations are rejected until this one is cleaned up, so one failure would use up all attempts.
+            poller.await(time.after(CLEANUP_TIMEOUT), () -> !(operations.pendingWork() instanceof PendingWork.Cleanup));
+        }
         return events.view();
     }
 

@@ -234,6 +234,25 @@ class GuardSimulationTest {
         Scheduler.runMany(200, GuardSimulationTest::randomKillsScenario);
     }
 
+    @Test
+    void restart_twoAttemptsCannotWriteCheckpoint_stillTakesLock() {
+        Scheduler.runMany(4, scheduler -> {
+            Cluster cluster = Cluster.withInvariants(scheduler, 3);
+            List<String> failed = new ArrayList<>();
+            cluster.host.checkpoints().beforeWrite(checkpoint -> {
+                if (failed.size() < 2 && !failed.contains(checkpoint.operationId())) {
+                    failed.add(checkpoint.operationId());
+                    // The second write is that of the result, so a cleanup remains.
+                    cluster.host.checkpoints().failNextWrites(2);
+                }
+            });
+
+            assertAllEndIn(State.PROCEEDED, List.of(cluster.submit(cluster.host, Job.RESTART)));
+            cluster.assertConverges();
+            assertEquals(2, failed.size());
+        });
+    }
+
     /** The phase {@code CLEANUP} is the checkpoint after the verification. */
     @ParameterizedTest
     @EnumSource(names = {"QUEUE", "RECORD", "HOOK", "CLEANUP"})
