@@ -22,6 +22,15 @@ scenario_evidence_unrelated_change_keeps_fix() {
         assert exits_with 0 ctl host3 start --settle 0 && ends_incident
 }
 
+scenario_evidence_unrelated_change_and_port_in_use() {
+    assert await 120 on_host_quietly host3 test -s /var/lib/etcd-agent/last-good.json && assert append_setting ETCD_MAX_WALS=7 host3 &&
+        assert on_host host3 sh -c 'systemctl stop etcd; systemd-run --unit squatter --socket-property ListenStream=2380 sleep 600; systemctl start --no-block etcd' &&
+        mentions host3 'Undo that change Then: etcd-agentctl start.*ss -ltnp.*next step: etcd-agentctl health' || return 1
+    # After a failed start, the agent keeps trying, and would refuse another.
+    assert exits_with 1 ctl host3 start && mentions host3 'Undo that change Wait for the agent' && assert output_lacks 'etcd-agentctl start' &&
+        assert remove_setting ETCD_MAX_WALS host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
+}
+
 # Data that has yet to be moved is not lost, whether the setting is changed before the stop or after it.
 scenario_evidence_data_moved_during_maintenance() {
     local new=/var/lib/etcd/moved

@@ -633,7 +633,9 @@ final class CrashRecovery {
         }
         if (!onlyDefragmented) {
             return new PendingWork.MemberUnhealthy(
-                    Notice.of(label + " is not healthy yet.").withDetail(Gate.summary(failedGates)));
+                    Notice.of(label + " is not healthy yet. The agent retries a failed start by itself.")
+                            .withDetail(Gate.summary(failedGates))
+                            .withNext(Steps.AWAIT_AGENT));
         }
         if (readUnitState().filter(this::isStoppedExternally).isPresent()) {
             return pendingExternalStop(label);

@@ -201,8 +201,7 @@ public final class RepairPlanner {
 
     /** An operation that adds a member waits for as long as another one is down. */
     private Plan await() {
-        Plan wait = Plan.of(
-                RepairAction.WAIT, new NextStep("Wait for the agent. To see its progress", "etcd-agentctl health"));
+        Plan wait = Plan.of(RepairAction.WAIT, Steps.AWAIT_AGENT);
         List<Member> down = otherVoters().stream()
                 .filter(voter -> voter.isStarted() && !target.isServing(voter))
                 .toList();

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RepairAction;
 import java.util.List;
 import java.util.Optional;
@@ -124,7 +125,11 @@ final class UndoPlanner {
         NextStep first = fix.get(0)
                 .withPurpose("If that does not help, or was intended, " + Character.toLowerCase(purpose.charAt(0))
                         + purpose.substring(1));
-        return Stream.concat(Stream.of(first), fix.stream().skip(1))
+        // Not a start: if the one after the undoing has failed, the agent keeps trying and refuses another.
+        List<NextStep> last =
+                isDown() ? List.of(NextStep.findCause().withPurpose("After that, to see the next step")) : List.of();
+        return Stream.of(List.of(first), fix.subList(1, fix.size()), last)
+                .flatMap(List::stream)
                 .map(NextStep::optional)
                 .toList();
     }
@@ -155,7 +160,8 @@ final class UndoPlanner {
         ManualCommands commands = state.host().node().manualCommands();
         if (isDown()) {
             // Its own gates judge the start, once the change is undone.
-            return Optional.of(Steps.START.withPurpose("Then"));
+            return Optional.of(
+                    state.intent().admits(OperationKind.START) ? Steps.START.withPurpose("Then") : Steps.AWAIT_AGENT);
         }
         if (change.clues().items().stream().allMatch(ConfigItem::isReloaded)) {
             return Optional.empty();

@@ -25,6 +25,8 @@ import java.util.regex.Pattern;
 public final class Steps {
 
     public static final NextStep START = new NextStep("To start the member", "etcd-agentctl start");
+    public static final NextStep AWAIT_AGENT =
+            new NextStep("Wait for the agent. To see its progress", "etcd-agentctl health");
     public static final NextStep RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");
     public static final NextStep RECOVER =
             new NextStep("To replace the member (no data is deleted)", "etcd-agentctl recover");
