@@ -156,8 +156,18 @@ public record HealthReports(
 
     /** The verdicts already say why the member is unknown, and that nothing can be read without a quorum. */
     private Optional<String> coordinationWarning(PendingWork pending, HealthReport report) {
-        Optional<String> warning = pending instanceof PendingWork.MemberUnknown ? Optional.empty() : pending.message();
+        Optional<String> warning = pending instanceof PendingWork.None || pending instanceof PendingWork.MemberUnknown
+                ? Optional.empty()
+                : Optional.of(toWarning(pending.notice()));
         return report.cluster().verdict().isWorking() ? warning.or(rollouts::lastError) : warning;
+    }
+
+    /** The notice also answers refused requests, where it may refer to the report of which it is now a part. */
+    static String toWarning(Notice notice) {
+        List<NextStep> steps = notice.next().stream()
+                .filter(step -> !step.equals(HealthApi.CHECK_HEALTH.withPurpose(step.purpose())))
+                .toList();
+        return new Notice(notice.summary(), notice.details(), steps).text();
     }
 
     private List<NextStep> plan(

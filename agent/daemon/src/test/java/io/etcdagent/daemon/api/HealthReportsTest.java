@@ -5,6 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -31,6 +33,18 @@ class HealthReportsTest {
     private static State present(OperationKind kind) {
         return new State.Present(new DisruptionRecord.StoredDisruption(
                 Samples.disruption("op-1", kind, Phase.STOP, Samples.TIME), 42, 43));
+    }
+
+    @Test
+    void toWarning_stepsThatRunHealth_keepsOnlyThoseForOtherHosts() {
+        Notice notice = Notice.of("The start failed.")
+                .withNext(NextStep.findCause())
+                .withNext(NextStep.findCause().on("host2"))
+                .withNext("To retry", "etcd-agentctl start");
+
+        assertEquals(
+                "The start failed. To find the cause, run on host2: etcd-agentctl health; To retry: etcd-agentctl start",
+                HealthReports.toWarning(notice));
     }
 
     @Test

@@ -143,7 +143,7 @@ final class FailureCatalog {
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
-                    .describe("{member} is down and has not been started since its settings or files changed.")
+                    .describe("{member} is down, and its settings or files have changed since etcd last exited.")
                     .build(
                             "Do not replace the member based on errors that were logged before the change.",
                             NOT_RECOMMENDED),

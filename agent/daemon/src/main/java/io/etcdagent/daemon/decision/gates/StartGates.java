@@ -137,9 +137,9 @@ public final class StartGates {
         String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("") + ".";
         String state = unit.describe("The etcd unit");
-        return unit.isActive()
-                ? pass(state + restarts)
-                : fail(state + ", exit status " + unit.exitStatus() + restarts, showUnitStatus(), showLog());
+        // systemd also reports 0 if etcd has not exited, or has never run because an earlier command failed.
+        String exit = unit.exitStatus() == 0 ? "" : ", exit status " + unit.exitStatus();
+        return unit.isActive() ? pass(state + restarts) : fail(state + exit + restarts, showUnitStatus(), showLog());
     }
 
     /** A new invocation ID proves that etcd was restarted. */
