@@ -86,6 +86,15 @@ class AdaptScriptTest {
     }
 
     @Test
+    void adapt_noHint_suggestsNoRestart() throws Exception {
+        simulateRunningSystemd();
+
+        Command.Result result = adapt("--no-hint");
+
+        assertTrue(result.stdout().endsWith("reloaded systemd\n"), result.stdout());
+    }
+
+    @Test
     void adapt_noUnit_runsAsRootWithoutGuard() throws Exception {
         adapt();
         configure("ETCD_AGENT_UNIT=none\n");
