@@ -80,7 +80,8 @@ final class ExampleControllerIT {
     }
 
     private Process startController(String runId, IssuedCertificate certificate, Path ca) throws IOException {
-        List<String> command = new ArrayList<>(List.of("python3", PROGRAM.toString(), "--settle", "0.2"));
+        // The controller polls once a second, and would not report a restart that ends between two polls.
+        List<String> command = new ArrayList<>(List.of("python3", PROGRAM.toString(), "--settle", "2.5"));
         command.addAll(List.of(
                 "--cert",
                 certificate.certificate().toString(),
