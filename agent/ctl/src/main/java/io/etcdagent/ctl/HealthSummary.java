@@ -213,7 +213,9 @@ final class HealthSummary {
         return step.withPurpose("For " + remote.origin().name() + ": " + step.purpose());
     }
 
+    /** A host that says to ask it again, after a repair or a wait, has not given that answer yet. */
     private static boolean findsCause(NextStep step) {
-        return Objects.equals(step.command(), NextStep.findCause().command());
+        NextStep findCause = NextStep.findCause();
+        return step.target() == null ? step.equals(findCause) : Objects.equals(step.command(), findCause.command());
     }
 }
