@@ -177,14 +177,12 @@ final class SharedStateIT {
         awaitState(present);
 
         reachableMembers.clear();
-        clockOffset.set(HOUR.toNanos());
-        Await.until(
-                "a poll fails",
-                TIMEOUT,
-                state::disruption,
-                cached -> cached.failure().isPresent());
-        // A successful poll may have been in progress during the first clock jump.
-        clockOffset.set(2 * HOUR.toNanos());
+        Await.until("a poll fails", TIMEOUT, () -> {
+            // A read that is in progress during a clock jump fills the cache again.
+            clockOffset.addAndGet(HOUR.toNanos());
+            return state.disruption().failure().isPresent();
+        });
+        clockOffset.addAndGet(HOUR.toNanos());
 
         CachedDisruption stale = state.disruption();
         assertEquals(present, stale.state());
