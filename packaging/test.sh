@@ -11,7 +11,7 @@ usage: bash packaging/test.sh [--all]
        bash packaging/test.sh --list
 
 Installs missing tools, builds everything, and runs the static checks, the unit tests, the simulation, the Java tests
-with a real etcd 3.5, and the JVM package on hosts with a real systemd. The first run takes about 22 minutes on two CPUs.
+with a real etcd 3.5, and the JVM package on hosts with a real systemd. The first run takes 15 to 25 minutes on two CPUs.
 
   --all        then compile the native binary, and run the long tests: the remaining Java tests, the safety mutations,
                the fault matrix, all host scenarios, and etcd 3.3 to 3.7. Requires x86-64, a JDK 25, Go and
