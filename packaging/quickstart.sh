@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Demonstrates a rolling restart with a real cluster on this machine. See --help.
+# Demonstrates the main tasks with a real cluster on this machine. See --help.
 set -euo pipefail
 # shellcheck source=packaging/setup.sh
 . "$(dirname "$0")/setup.sh"
@@ -10,8 +10,9 @@ usage: bash packaging/quickstart.sh [--members N] [--keep] [--etcd DIR]
        bash packaging/quickstart.sh --stop DIR
 
 Installs missing tools and starts N real etcd members (3 by default), each with its own agent and loopback address.
-Runs a rolling restart under write load, then reads back every acknowledged write. Exits with 0 only if every member was
-restarted, no two members were down at once, and no write was lost.
+Checks their health, looks at the data, and restarts them under write load. Then rolls back the data of one member,
+recovers it, and reads back every acknowledged write. Exits with 0 only if the members were restarted one at a time, the
+rollback was found and repaired, and no write was lost.
 
   --members N   number of members, from 3 to 9
   --keep        keep the cluster running, and print how to use it

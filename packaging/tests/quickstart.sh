@@ -30,6 +30,7 @@ test_keep_option() {
     quickstart "$directory" --etcd "$etcd" --keep >"$directory/out" 2>&1 || status=1
     cat "$directory/out" >&2
     grep -qE "$summary_pattern" "$directory/out" || { log "the summary line is missing"; status=1; }
+    grep -q '^Cluster is degraded: .* was rolled back' "$directory/out" || { log "health did not name the rollback"; status=1; }
     cluster=$(sed -n 's/.*quickstart.sh --stop //p' "$directory/out")
     [ -n "$cluster" ] || return 1
     run_printed_commands "$directory/out" || status=1

@@ -345,6 +345,19 @@ public final class TestAgent {
         return matches.stream().findFirst();
     }
 
+    /** Copies the data of the running etcd as of one instant, as a snapshot of its disk would. */
+    public DataDirectorySnapshot snapshotDisk() {
+        DataDirectorySnapshot snapshot = new DataDirectorySnapshot(dataDirectory());
+        RunningProcess etcd = etcdProcess().orElseThrow();
+        etcd.freeze();
+        try {
+            snapshot.save();
+        } finally {
+            etcd.thaw();
+        }
+        return snapshot;
+    }
+
     /** Kills etcd with SIGKILL, and tells the observer to attribute the outage to the test. */
     public void killEtcd(OutageObserver observer) {
         // The agent starts etcd through setsid(1), so the process is briefly not named etcd.

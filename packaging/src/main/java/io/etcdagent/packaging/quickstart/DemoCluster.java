@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -46,19 +47,21 @@ record DemoCluster(Path image, TestAgents agents) {
         return Workload.start(endpoints, WRITERS, Optional.empty(), Duration.ZERO);
     }
 
-    /** Returns an etcd-agentctl command line for the first agent. */
-    List<String> ctlCommand(String... args) {
+    /**
+     * Runs etcd-agentctl for an agent, and shows the command and its output.
+     *
+     * @return the exit status, or empty if the command did not end within three minutes per member
+     */
+    OptionalInt runCtl(TestAgent agent, String... args) throws IOException, InterruptedException {
+        System.out.println("\n" + agent.name() + "$ etcd-agentctl " + String.join(" ", args));
         List<String> command = new ArrayList<>(List.of(
                 image.resolve("bin/etcd-agentctl").toString(),
                 "--socket",
-                agents.get(0).socket().toString()));
+                agent.socket().toString()));
         command.addAll(List.of(args));
-        return command;
-    }
-
-    /** Runs the command, and returns whether it succeeded within three minutes per member. */
-    boolean run(ProcessBuilder command) throws IOException, InterruptedException {
-        Process process = command.start();
-        return process.waitFor(3L * agents.all().size(), TimeUnit.MINUTES) && process.exitValue() == 0;
+        Process process = new ProcessBuilder(command).inheritIO().start();
+        return process.waitFor(3L * agents.all().size(), TimeUnit.MINUTES)
+                ? OptionalInt.of(process.exitValue())
+                : OptionalInt.empty();
     }
 }

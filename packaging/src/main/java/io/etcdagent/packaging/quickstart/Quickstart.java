@@ -1,6 +1,10 @@
 package io.etcdagent.packaging.quickstart;
 
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.testkit.DataDirectorySnapshot;
 import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.Outage;
 import io.etcdagent.testkit.OutageObserver;
 import io.etcdagent.testkit.TestAgent;
@@ -12,11 +16,13 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.stream.Collectors;
 
 /**
- * Demonstrates a rolling restart under write load, and reports the observed outages. Arguments: the image directory,
- * the number of members, and optionally "keep" to leave the cluster running. Exits with 0 only if no problem was found.
+ * Demonstrates the four main tasks: checking health, inspecting data, a rolling restart under write load, and the
+ * recovery of a member whose disk was rolled back. Arguments: the image directory, the number of members, and optionally
+ * "keep" to leave the cluster running. Exits with 0 only if no problem was found.
  */
 final class Quickstart {
 
@@ -25,16 +31,25 @@ final class Quickstart {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    private Quickstart() {}
+    private static final String EXAMPLE_KEY = "/service/postgres/leader";
 
-    public static void main(String[] args) throws IOException, InterruptedException {
+    // Exit statuses of etcd-agentctl.
+    private static final int OK = 0;
+    private static final int DEGRADED = 5;
+
+    private final DemoCluster cluster;
+    private final List<String> failures = new ArrayList<>();
+
+    private Quickstart(DemoCluster cluster) {
+        this.cluster = cluster;
+    }
+
+    public static void main(String[] args) throws IOException, InterruptedException, AgentException {
         int members = Integer.parseInt(args[1]);
         System.out.println("Starting a " + members + "-member cluster (etcd " + EtcdBinaries.version()
                 + ") with one agent per member");
         DemoCluster cluster = DemoCluster.start(Path.of(args[0]), members);
-        System.out.println("The cluster is healthy. Starting the write load");
-        warmUp(cluster);
-        Report report = rollingRestart(cluster);
+        Report report = new Quickstart(cluster).run();
         if (List.of(args).contains("keep")) {
             printUsage(cluster);
         }
@@ -42,33 +57,51 @@ final class Quickstart {
         System.exit(report.problems().isEmpty() ? 0 : 1);
     }
 
-    /** Loads the client's classes, which would otherwise count as a write stall. */
-    private static void warmUp(DemoCluster cluster) {
+    private Report run() throws IOException, InterruptedException, AgentException {
+        TestAgent first = cluster.agents().get(0);
+        writeExampleData(first);
+
+        System.out.println("\n== 1. Check the health");
+        runCtl(first, OK, "health");
+
+        System.out.println("\n== 2. Look at the data");
+        runCtl(first, OK, "prefixes");
+        runCtl(first, OK, "get", EXAMPLE_KEY);
+
+        // The leader is restarted last, so it is a follower when its disk is rolled back.
+        TestAgent victim = cluster.agents().leader();
+        DataDirectorySnapshot oldDisk = victim.snapshotDisk();
+        try (Workload workload = cluster.startWorkload()) {
+            System.out.println("\n== 3. Restart every member under write load");
+            List<Report.Row> rows = rollingRestart(workload);
+            Duration stall = workload.maxStall();
+
+            System.out.println("\n== 4. Recover a member whose disk was restored from a snapshot");
+            rollBackAndRecover(victim, oldDisk);
+
+            System.out.println("\nReading back every acknowledged write from each member");
+            // Reads from every member, which also verifies that all are healthy again.
+            int lost = workload.stopAndFindLostWrites().size();
+            return new Report(rows, workload.acknowledgedCount(), lost, stall, failures);
+        }
+    }
+
+    /** Writes some keys to look at. That also loads the client's classes, which would otherwise count as a stall. */
+    private void writeExampleData(TestAgent agent) {
+        new Etcdctl(agent.endpoint()).run("put", EXAMPLE_KEY, "db1");
         try (Workload workload = cluster.startWorkload()) {
             workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
         }
     }
 
-    private static Report rollingRestart(DemoCluster cluster) throws IOException, InterruptedException {
+    private List<Report.Row> rollingRestart(Workload workload) throws IOException, InterruptedException {
         List<TestAgent> agents = cluster.agents().all();
         List<Optional<ProcessHandle>> processesBefore =
                 agents.stream().map(TestAgent::etcd).toList();
-        List<String> failures = new ArrayList<>();
-        try (Workload workload = cluster.startWorkload();
-                OutageObserver observer = OutageObserver.forAgents(agents)) {
+        try (OutageObserver observer = OutageObserver.forAgents(agents)) {
             workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
-            for (List<String> ctlArguments : List.of(List.of("health"), List.of("rolling-restart", "-y"))) {
-                String commandLine = "etcd-agentctl " + String.join(" ", ctlArguments);
-                System.out.println("\n$ " + commandLine);
-                if (!cluster.run(
-                        new ProcessBuilder(cluster.ctlCommand(ctlArguments.toArray(String[]::new))).inheritIO())) {
-                    failures.add(commandLine + " failed");
-                }
-            }
+            runCtl(agents.get(0), OK, "rolling-restart", "-y");
             workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
-            System.out.println("\nReading back every acknowledged write from each member");
-            // Reads from every member, which also verifies that all are healthy again.
-            int lost = workload.stopAndFindLostWrites().size();
             List<Report.Row> rows = new ArrayList<>();
             for (TestAgent agent : agents) {
                 List<Outage> outages = observer.outages().stream()
@@ -82,7 +115,26 @@ final class Quickstart {
                         outages));
             }
             failures.addAll(observer.overlappingPlannedOutages());
-            return new Report(rows, workload.acknowledgedCount(), lost, workload.maxStall(), failures);
+            return rows;
+        }
+    }
+
+    private void rollBackAndRecover(TestAgent victim, DataDirectorySnapshot oldDisk)
+            throws IOException, InterruptedException, AgentException {
+        System.out.println("Killing etcd on " + victim.name() + ", and putting back its data from before step 3");
+        victim.destroyEtcd();
+        oldDisk.restore();
+        runCtl(victim, DEGRADED, "health");
+        if (victim.client().diagnosis().findings().stream().noneMatch(finding -> finding.is(DiagnosisId.ROLLED_BACK))) {
+            failures.add("the rollback of " + victim.name() + " was not found");
+        }
+        runCtl(victim, OK, "recover", "-y", "--settle", "1s");
+        runCtl(victim, OK, "health");
+    }
+
+    private void runCtl(TestAgent agent, int expectedStatus, String... args) throws IOException, InterruptedException {
+        if (!cluster.runCtl(agent, args).equals(OptionalInt.of(expectedStatus))) {
+            failures.add("etcd-agentctl " + String.join(" ", args) + " did not exit with " + expectedStatus);
         }
     }
 

@@ -7,9 +7,10 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The result of the rolling restart.
+ * The result of the quickstart.
  *
- * @param lostWrites the number of acknowledged writes that were missing on any member after the restart
+ * @param lostWrites the number of acknowledged writes that were missing on any member at the end
+ * @param longestStall the longest wait for a write during the rolling restart
  * @param otherProblems problems that cannot be derived from the other record components
  */
 record Report(
@@ -42,7 +43,7 @@ record Report(
         }
     }
 
-    /** Returns all problems, or an empty list if the restart succeeded. */
+    /** Returns all problems, or an empty list if every step succeeded. */
     List<String> problems() {
         List<String> problems = new ArrayList<>(otherProblems);
         for (Row row : rows) {
