@@ -2,7 +2,7 @@
 # Measures the resource usage of the installed agent. See --help.
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/lib.sh
+# shellcheck source=packaging/tests/hosts/variables.sh
 . "$here/../tests/hosts/lib.sh"
 # shellcheck source=packaging/benchmarks/statistics.sh
 . "$here/statistics.sh"

@@ -2,7 +2,7 @@
 # Measures how long the guard delays jobs that need no lock. See --help.
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/lib.sh
+# shellcheck source=packaging/tests/hosts/variables.sh
 . "$here/../tests/hosts/lib.sh"
 # shellcheck source=packaging/benchmarks/statistics.sh
 . "$here/statistics.sh"

@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # scripts are expanded on the hosts; variables belong to the host library
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/lib.sh
+# shellcheck source=packaging/tests/hosts/variables.sh
 . "$here/../tests/hosts/lib.sh"
 
 usage() {

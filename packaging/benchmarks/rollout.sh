@@ -2,7 +2,7 @@
 # Compares a rollout's duration and write stalls with those of a shell loop, and times a recovery. See --help.
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/lib.sh
+# shellcheck source=packaging/tests/hosts/variables.sh
 . "$here/../tests/hosts/lib.sh"
 # shellcheck source=packaging/benchmarks/statistics.sh
 . "$here/statistics.sh"

@@ -3,7 +3,7 @@
 set -uo pipefail
 export LC_ALL=C
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/lib.sh
+# shellcheck source=packaging/tests/hosts/variables.sh
 . "$here/../tests/hosts/lib.sh"
 
 usage() {
@@ -48,7 +48,7 @@ print_svg() {
 }
 
 main() {
-    local recording other_cluster_id=''
+    local recording
     case $* in
         '') ;;
         --help | -h) usage; exit 0 ;;

@@ -216,7 +216,7 @@ read_observer_until() {
 verify_report() {
     collect_report || return 1
     log "    ${report//$'\n'/$'\n    '}"
-    assert_outages "$@" && assert_one_cluster "$other_cluster_id"
+    assert_outages "$@" && assert_one_cluster "${other_cluster_id:-}"
 }
 
 # assert_one_cluster [ID]: fails unless exactly one cluster ID was observed, ignoring ID.

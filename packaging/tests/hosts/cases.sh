@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Reproduces problems reported by etcd operators, each on a fresh host. See --help.
-# shellcheck disable=SC2016,SC2154 # variables expand on the test host, or are set by the sourced libraries
+# shellcheck disable=SC2016,SC2031,SC2154 # variables expand on the test host, are set by the sourced libraries, or share a name with theirs
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/lib.sh
+# shellcheck source=packaging/tests/hosts/variables.sh
 . "$here/lib.sh"
 
 usage() {

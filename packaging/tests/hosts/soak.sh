@@ -2,7 +2,7 @@
 # Runs rollouts for hours and reports the agents' resource usage. See --help.
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/lib.sh
+# shellcheck source=packaging/tests/hosts/variables.sh
 . "$here/lib.sh"
 
 usage() {
