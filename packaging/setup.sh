@@ -42,8 +42,26 @@ is_debian_like() {
     has_command apt-get && grep -qE '^ID(_LIKE)?=.*(debian|ubuntu)' /etc/os-release 2>/dev/null
 }
 
-# Succeeds if this machine can run the test hosts (systemd-nspawn containers), which requires root on Debian.
-can_create_hosts() { [ "$(id -u)" = 0 ] && [ "$(. /etc/os-release && printf '%s' "$ID")" = debian ]; }
+# Succeeds if this machine can run the test hosts (systemd-nspawn containers), and otherwise logs what is missing. Each
+# privilege is tried, because root in an ordinary container lacks most of them.
+can_create_hosts() {
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    hosts_need Debian grep -qx ID=debian /etc/os-release &&
+        hosts_need root test "$(id -u)" = 0 &&
+        hosts_need 'the privilege to mount (CAP_SYS_ADMIN)' unshare --mount mount -t tmpfs probe /tmp &&
+        hosts_need 'the privilege to create devices (CAP_MKNOD)' unshare --mount sh -c 'mount -t tmpfs probe /tmp && mknod /tmp/null c 1 3' &&
+        require ip &&
+        hosts_need 'the privilege to create networks (CAP_NET_ADMIN)' unshare --net ip link add probe type bridge &&
+        hosts_need 'a writable cgroup v2 hierarchy' sh -c 'mkdir "$1" && rmdir "$1"' sh "$(cgroup_root)/ea-probe-$BASHPID"
+}
+
+# hosts_need DESCRIPTION COMMAND…: if the command fails, logs its error and then the description.
+hosts_need() { "${@:2}" || { log "test hosts need $1" && return 1; }; }
+
+# Prints the cgroup v2 mount point, for the unified or the hybrid hierarchy.
+cgroup_root() {
+    if [ -e /sys/fs/cgroup/cgroup.procs ]; then printf '/sys/fs/cgroup\n'; else printf '/sys/fs/cgroup/unified\n'; fi
+}
 
 # pom_value ELEMENT: prints the content of the first such element in the top-level pom.xml.
 pom_value() { sed -n "/<$1>/ { s|.*<$1>\(.*\)</$1>.*|\1|p; q }" "$root/pom.xml"; }

@@ -6,15 +6,17 @@ set -uo pipefail
 
 usage() {
     cat <<'END'
-usage: bash packaging/test.sh [--all]
+usage: bash packaging/test.sh [--ci | --all]
        bash packaging/test.sh --job NAME [ARGUMENT…]
        bash packaging/test.sh --list
 
-Installs missing tools, builds everything, and runs the static checks, the unit tests, the simulation, the Java tests
-with a real etcd 3.5, and the JVM package on hosts with a real systemd. The first run takes 15 to 25 minutes on two CPUs.
+Installs missing tools, builds everything, and runs the unit tests, the simulation, and the tests with a real etcd 3.5.
+Only the installation needs privileges. The first run takes about 10 minutes on two CPUs.
 
-  --all        then compile the native binary, and run the long tests: the remaining Java tests, the safety mutations,
-               the fault matrix, all host scenarios, and etcd 3.3 to 3.7. Requires x86-64, a JDK 25, Go and
+  --ci         then run the static checks, and the JVM package on test hosts with a real systemd. That takes about as
+               long again.
+  --all        after --ci, compile the native binary, and run the long tests: the remaining Java tests, the safety
+               mutations, the fault matrix, all host scenarios, and etcd 3.3 to 3.7. Requires x86-64, a JDK 25, Go and
                micromamba, and takes several hours.
   --job NAME   build what this job needs, run it even if it has passed, and show its output. The arguments
                are appended to its command, for example:
@@ -26,9 +28,9 @@ A job that has passed does not run again until one of its inputs changes. To res
 repeat the command. To start over, delete target/test. The tests run on a copy of the source, so the working tree may be
 edited during a run. One job runs per CPU; the variables CPU_JOBS and CLUSTER_JOBS change that.
 
-The output ends with a table of jobs, earlier failed attempts, details of failures, and the line "N passed, N failed".
-Exits with 0 if no job failed. Host tests require root on Debian. Elsewhere they are skipped, which is treated as a
-failure if CI=true.
+The output ends with a table of jobs, earlier failed attempts, details of failures, the line "N passed, N failed", and
+what was left out. Exits with 0 if no job failed. Test hosts require root on Debian, with the privileges to mount and to
+create networks. Without those their jobs are skipped, which is treated as a failure if CI=true.
 END
 }
 
@@ -37,17 +39,28 @@ out=$root/target/test
 
 # --- Setup -----------------------------------------------------------------------------------------
 
-# list_jobs short|all
+# list_jobs short|ci|all
 list_jobs() { make -s -C "$root/packaging/tests" "list-$1" | tr ' ' '\n'; }
 
-# install_tools short|all: runs before the jobs start, because apt cannot run concurrently.
+# suite_of JOB: prints the smallest suite that has the job.
+suite_of() {
+    local suite
+    for suite in short ci all; do
+        if grep -qxF -- "$1" <(list_jobs "$suite"); then echo "$suite" && return; fi
+    done
+    return 1
+}
+
+# install_tools short|ci|all: runs before the jobs start, because apt cannot run concurrently.
 install_tools() {
-    require mvn openssl curl ps flock setsid setpriv python3 unzip shellcheck dpkg-deb
-    ! can_create_hosts || require cc ip debootstrap systemd-nspawn rsync
+    require mvn openssl curl ps flock setsid setpriv python3
+    [ "$1" != short ] || return 0
+    require unzip shellcheck dpkg-deb
+    ! can_create_hosts || require cc debootstrap systemd-nspawn rsync
     [ "$1" = all ] || return 0
     require python3-venv rpmbuild lintian rpmlint cc strip nft strace mkfs.ext4
     # Debian 12, for example, has no such package.
-    if can_create_hosts && apt-cache show "${tool_packages[jdk-25]}" >/dev/null 2>&1; then require jdk-25; fi
+    if [ "$(id -u)" = 0 ] && apt-cache show "${tool_packages[jdk-25]}" >/dev/null 2>&1; then require jdk-25; fi
 }
 
 prepare_run() {
@@ -61,8 +74,10 @@ prepare_run() {
 print_environment() {
     local home variable
     id -u
-    # The packages of these tools preserve the time of their build.
-    command -v mvn shellcheck | xargs -d '\n' stat -L -c '%s %Y'
+    # Some Java tests are skipped without a capability.
+    grep '^CapEff:' /proc/self/status
+    # Maven's package preserves the time of its build.
+    stat -L -c '%s %Y' "$(command -v mvn)"
     list_jdks | while read -r _ home; do cat "$home/release"; done
     for variable in GUARD_ROUNDS SCENARIO_TIMEOUT JAZZER_FUZZ JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS MAVEN_ARGS MAVEN_OPTS; do
         printf '%s=%s\n' "$variable" "${!variable:-}"
@@ -141,25 +156,35 @@ print_failure() {
         cut -c 1-400 | sed -n 1,150p | grep '' || tail -n 60 "$log" | cut -c 1-400
 }
 
+# print_omissions short|ci|all
+print_omissions() {
+    [ "$1" != all ] || return 0
+    printf '\nLeft out (test hosts need root on Debian, and a container must be privileged):\n'
+    [ "$1" = ci ] || echo '  static checks, and test hosts with systemd:   bash packaging/test.sh --ci'
+    echo '  the native binary, and hours of long tests:   bash packaging/test.sh --all'
+}
+
 # ---------------------------------------------------------------------------------------------------
 
 run_suite() {
-    local names
+    local names status=0
     install_tools "$1"
-    [ "$1" = short ] || [ "$(package_runtime)" = native ] || die "--all tests the native binary, which requires x86-64 and a JDK 25"
+    [ "$1" != all ] || [ "$(package_runtime)" = native ] || die "--all tests the native binary, which requires x86-64 and a JDK 25"
     lock_machine
     prepare_run || die "cannot copy the source to $out"
     names=$(list_jobs "$1") || exit
     run_make "$1"
     # shellcheck disable=SC2086 # split into names
-    print_report $names
+    print_report $names || status=1
+    print_omissions "$1"
+    return "$status"
 }
 
 # run_job NAME ARGUMENT…
 run_job() {
-    local argument
-    grep -qxF -- "$1" <(list_jobs all) || { log "${0##*/}: there is no job '$1'; see --list"; exit 2; }
-    if grep -qxF -- "$1" <(list_jobs short); then install_tools short; else install_tools all; fi
+    local argument suite
+    suite=$(suite_of "$1") || { log "${0##*/}: there is no job '$1'; see --list"; exit 2; }
+    install_tools "$suite"
     lock_machine
     prepare_run || die "cannot copy the source to $out"
     for argument in "${@:2}"; do printf '%s\0' "$argument"; done >"$out/arguments"
@@ -172,7 +197,7 @@ main() {
     case $* in
         --help | -h) usage ;;
         '') require make && run_suite short ;;
-        --all) require make && run_suite all ;;
+        --ci | --all) require make && run_suite "${1#--}" ;;
         --list) require make && list_jobs all ;;
         '--job '*) require make && run_job "${@:2}" ;;
         *) usage >&2 && exit 2 ;;

@@ -11,15 +11,14 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     # The test hosts need root on Debian. They are containers themselves, with their own mounts, networks and cgroups.
     container:
       image: debian:12
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
-      # With CI=true, which the runner sets, a skipped job counts as a failure.
-      - run: bash packaging/test.sh
+      - run: bash .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -36,5 +36,5 @@ if can_create_hosts; then
     bash "$here/footprint.sh"
     bash "$here/large.sh"
 else
-    log "skipping the host benchmarks, which require root on Debian"
+    log "skipping the host benchmarks"
 fi

@@ -7,16 +7,22 @@ tests := $(dir $(lastword $(MAKEFILE_LIST)))
 # A stage starts when the previous one has ended. Jobs that keep a CPU busy never share a stage with real clusters,
 # because elections and the agent's deadlines do not stretch on a busy machine. Jobs start in the order listed: fixtures
 # first, then unit and golden tests, then the longest.
+#
+# Each suite includes the one before it: "short" needs no privileges, "ci" adds the static checks and test hosts, and
+# "all" adds the long stages.
 
 CPU_JOBS ?= $(shell nproc)
 CLUSTER_JOBS ?= $(CPU_JOBS)
 
 # make postpones a job whose prerequisite is still running, so the build needs a stage before the unit tests.
 short_build := build etcd-3.5 promtool
-short_cpu := image-jvm unit lint simulation style disasters package-jvm
-short_clusters := golden hosts-jvm integration quickstart
+short_cpu := unit simulation disasters
+short_clusters := golden integration quickstart
 
-long_cpu := packages image image-tools image-trixie image-bullseye image-kubelet generator kubernetes etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+ci_cpu := shellcheck image-jvm lint image-tools style package-jvm
+ci_clusters := hosts-jvm remote-jvm
+
+long_cpu := packages image image-trixie image-bullseye image-kubelet generator kubernetes etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook remote integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
@@ -24,7 +30,7 @@ long_clusters := golden-long guard debian runbook remote integration-long integr
 # These jobs run five or more JVM agents.
 long_alone := double-failures quickstart-long
 
-.PHONY: short all list-short list-all
+.PHONY: short ci all list-short list-ci list-all
 stage = +exec $(MAKE) -f '$(tests)Makefile'
 
 short:
@@ -32,7 +38,11 @@ short:
 	$(stage) -j $(CPU_JOBS) $(short_cpu)
 	$(stage) -j $(CLUSTER_JOBS) $(short_clusters)
 
-all: short
+ci: short
+	$(stage) -j $(CPU_JOBS) $(ci_cpu)
+	$(stage) -j $(CLUSTER_JOBS) $(ci_clusters)
+
+all: ci
 	$(stage) -j $(CPU_JOBS) $(long_cpu)
 	$(stage) -j $(CLUSTER_JOBS) $(long_clusters)
 	$(stage) $(long_alone)
@@ -40,7 +50,10 @@ all: short
 list-short:
 	echo $(short_build) $(short_cpu) $(short_clusters)
 
-list-all: list-short
+list-ci: list-short
+	echo $(ci_cpu) $(ci_clusters)
+
+list-all: list-ci
 	echo $(long_cpu) $(long_clusters) $(long_alone)
 
 # --- Jobs ------------------------------------------------------------------------------------------
@@ -53,7 +66,7 @@ job = exec bash '$(tests)run-job.sh' $@ '$^'
 
 etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
-promtool generator kubernetes:
+promtool shellcheck generator kubernetes:
 	$(job) tool 15 provide_$@
 image image-jvm image-tools image-trixie image-bullseye image-kubelet:
 	$(job) tool 15 provide_image $@
@@ -68,7 +81,7 @@ packages: build
 
 lint:
 	$(job) java 12 maven -ntp -Plint -Denforcer.skip test-compile
-style:
+style: shellcheck
 	$(job) all 10 check_style
 package-lint: packages
 	$(job) all 15 check_packages
@@ -133,6 +146,8 @@ native := packages image etcd-3.5
 
 hosts-jvm: package-jvm image-jvm etcd-3.5
 	$(job) hosts 20 host_tests 600 --runtime jvm
+remote-jvm: package-jvm image-tools etcd-3.5
+	$(job) hosts 20 host_tests 600 --runtime jvm --etcd 3.5 remote_command_through_list remote_restore_running_cluster
 debian: $(native) etcd-3.6 promtool
 	$(job) hosts 50 host_tests 300 --all
 kubespray: $(native)

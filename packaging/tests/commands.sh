@@ -13,13 +13,14 @@ exec 7>&-
 
 provide_etcd() { "$(etcd_directory "$1")/etcd" --version | sed -n 1p | tee version; }
 provide_promtool() { "$(promtool_directory)/promtool" --version 2>&1 | sed -n 1p | tee version; }
+provide_shellcheck() { shellcheck --version | sed -n 2p | tee version; }
 provide_generator() { "$(generator_directory)/openapi-python-client" --version | tee version; }
 provide_kubernetes() { "$(kubernetes_directory)/kubelet" --version | tee version; }
 
 provide_image() {
     local packages=() directory
     # 77 means skipped, as in Automake.
-    can_create_hosts || { log "test hosts require root on Debian" && return 77; }
+    can_create_hosts || return 77
     # shellcheck source=packaging/tests/hosts/base.sh
     . packaging/tests/hosts/base.sh
     case $1 in
@@ -81,10 +82,11 @@ check_packages() {
 # java_tests PATTERN OPTION…: runs the matching unit or integration tests of all modules, in one JVM at a time. Only
 # --fail-never makes Maven test the modules that depend on a failed one. It then exits with 0, so its output decides.
 java_tests() {
-    local count
+    local count skipped
     maven -ntp test -Pprebuilt --fail-never -DforkCount=1 -Dsurefire.failIfNoSpecifiedTests=false -Dtest="$1" "${@:2}" | tee maven.log
-    count=$(awk '/^\[[A-Z]+\] Tests run: .* Skipped: [0-9]+$/ { count += $4 - $NF } END { print count + 0 }' maven.log)
-    log "$count tests"
+    read -r count skipped < <(awk '/^\[[A-Z]+\] Tests run: .* Skipped: [0-9]+$/ { count += $4 - $NF; skipped += $NF }
+        END { print count + 0, skipped ? skipped : "" }' maven.log)
+    log "$count tests${skipped:+, $skipped skipped}"
     grep -qxF '[INFO] BUILD SUCCESS' maven.log && [ "$count" -gt 0 ]
 }
 

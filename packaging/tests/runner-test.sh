@@ -35,24 +35,36 @@ printed() { grep -qE "$1" "$CONTROL/output" || fail "the output lacks: $1"; }
 
 test_failure_stops_only_dependent_jobs_and_is_remembered() {
     echo 'exit 1' | tee "$CONTROL/unit" >"$CONTROL/package-jvm"
-    run 1 && ran unit package-jvm integration && did_not_run hosts-jvm
+    run 1 --ci && ran unit package-jvm integration && did_not_run hosts-jvm
     rm "$CONTROL"/{unit,package-jvm}
-    run 0 && ran unit hosts-jvm && did_not_run build integration && printed 'unit: failed, with the same inputs'
+    run 0 --ci && ran unit hosts-jvm && did_not_run build integration && printed 'unit: failed, with the same inputs'
 }
 
 test_change_invalidates_only_dependent_jobs() {
-    echo 1 >module/src/main/A.java && run 0 && ran build lint unit hosts-jvm
-    echo 1 >module/src/test/ATest.java && run 0 && ran build unit && did_not_run hosts-jvm
+    echo 1 >module/src/main/A.java && run 0 --ci && ran build lint unit hosts-jvm
+    echo 1 >module/src/test/ATest.java && run 0 --ci && ran build unit && did_not_run hosts-jvm
     # The results of the tests hold again, but the output of the build has been replaced.
-    rm module/src/test/ATest.java && run 0 && ran build package-jvm && did_not_run unit
-    echo 1 >packaging/tests/hosts/a.sh && run 0 && ran style hosts-jvm && did_not_run build unit
-    echo 'echo 2 >version' >"$CONTROL/etcd-3.5" && run 0 && ran integration && did_not_run unit
+    rm module/src/test/ATest.java && run 0 --ci && ran build package-jvm && did_not_run unit
+    echo 1 >packaging/tests/hosts/a.sh && run 0 --ci && ran style hosts-jvm && did_not_run build unit
+    echo 'echo 2 >version' >"$CONTROL/etcd-3.5" && run 0 --ci && ran integration && did_not_run unit
+}
+
+test_ci_adds_only_what_the_short_run_left_out() {
+    echo 2 >module/src/main/A.java
+    run 0 && ran unit simulation integration && did_not_run lint style image-jvm hosts-jvm && printed 'test.sh --ci$'
+    run 0 --ci && ran lint style hosts-jvm remote-jvm && did_not_run build unit simulation integration
+}
+
+# test_missing_privilege_is_named CAPABILITY
+test_missing_privilege_is_named() {
+    ! setpriv --bounding-set "-$1" bash -c '. packaging/setup.sh && can_create_hosts' >"$CONTROL/output" 2>&1 || fail "$1 is not tried"
+    printed "CAP_${1^^}"
 }
 
 test_part_of_job_can_only_revoke_its_result() {
     echo 'exit 1' >"$CONTROL/lint" && run 1 --job lint part
     rm "$CONTROL/lint" && run 0 --job lint part
-    run 0 && ran lint
+    run 0 --ci && ran lint
 }
 
 test_skipped_job_fails_only_in_ci() {
@@ -76,12 +88,16 @@ test_interrupted_run_stops_its_jobs_and_resumes() {
     ! wait "$pid" 2>/dev/null || fail "the interrupted run succeeded"
     await 60 test ! -e "/proc/$(cat "$CONTROL/pid")" || fail "the job is still running"
     rm "$CONTROL/golden"
-    run 0 && ran golden && did_not_run unit && printed 'golden: interrupted, with the same inputs'
+    run 0 --ci && ran golden && did_not_run unit && printed 'golden: interrupted, with the same inputs'
 }
 
 create_tree
 test_failure_stops_only_dependent_jobs_and_is_remembered
 test_change_invalidates_only_dependent_jobs
+test_ci_adds_only_what_the_short_run_left_out
+if can_create_hosts; then
+    for capability in sys_admin net_admin mknod; do test_missing_privilege_is_named "$capability"; done
+fi
 test_part_of_job_can_only_revoke_its_result
 test_skipped_job_fails_only_in_ci
 test_interrupted_run_stops_its_jobs_and_resumes TERM

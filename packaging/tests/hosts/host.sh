@@ -15,7 +15,7 @@ hosts_setup() {
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
     # Use tmpfs, because overlayfs does not work on every root file system, and because fsync is fast on tmpfs.
-    mount -t tmpfs -o mode=0755 etcd-agent-hosts "$hosts_work" || die "cannot mount a tmpfs: root is required"
+    mount -t tmpfs -o mode=0755 etcd-agent-hosts "$hosts_work" || die "cannot mount a tmpfs on $hosts_work"
     hosts_base=$(base_directory "${host_packages[@]}") || die "cannot build the base image"
     ip netns add "$bridge_netns"
     ip -n "$bridge_netns" link set lo up
@@ -150,11 +150,6 @@ exec_in_cgroup() {
     mkdir -p "$group"
     # Replaces the calling subshell.
     printf '%s\n' "$BASHPID" >"$group/cgroup.procs" && exec "$@"
-}
-
-# Prints the cgroup v2 mount point, for the unified or the hybrid hierarchy.
-cgroup_root() {
-    if [ -e /sys/fs/cgroup/cgroup.procs ]; then printf '/sys/fs/cgroup\n'; else printf '/sys/fs/cgroup/unified\n'; fi
 }
 
 remove_cgroups() {

@@ -3,8 +3,8 @@
 # etcd cluster.
 
 lib_directory=$(dirname "${BASH_SOURCE[0]}")
-# shellcheck source=packaging/setup.sh
-. "$lib_directory/../../setup.sh"
+# shellcheck source=packaging/tests/hosts/variables.sh
+. "$lib_directory/variables.sh"
 # shellcheck source=packaging/tests/hosts/base.sh
 . "$lib_directory/base.sh"
 # shellcheck source=packaging/tests/hosts/host.sh
@@ -91,10 +91,10 @@ setup_cluster() {
 # setup_environment VERSION: prepares the tools, binaries and network, without creating hosts.
 setup_environment() {
     etcd_binaries=packaged
-    [ "$(id -u)" = 0 ] || die "root is required for containers and network namespaces"
+    can_create_hosts || exit 1
     require mvn openssl ps flock setsid cc curl python3 ip debootstrap systemd-nspawn
     agent_package=${package_file:-$(find_package "$agent_runtime" deb)} || exit 1
-    [ "$agent_runtime" = native ] || host_packages+=("$java_package")
+    [[ $agent_runtime = native || " ${host_packages[*]} " = *" $java_package "* ]] || host_packages+=("$java_package")
     client_etcdctl=$(etcd_directory 3.5 || etcd_directory 3.4)/etcdctl
     [ "$1" = 3.4 ] || etcd_binaries=$(etcd_directory "$1") || die "etcd $1 is not available on this machine"
     hosts_setup

@@ -32,8 +32,11 @@ final class EtcdProcessesTest {
     private final List<Process> started = new ArrayList<>();
 
     @BeforeEach
-    void prepare() throws IOException {
+    void prepare() throws IOException, InterruptedException {
         assumeTrue(CurrentUser.isRoot(), "switching users requires root");
+        assumeTrue(
+                new ProcessBuilder("unshare", "--net", "true").start().waitFor() == 0,
+                "creating namespaces requires CAP_SYS_ADMIN");
         Files.setAttribute(directory, "unix:mode", 0755);
         Files.createSymbolicLink(Files.createDirectory(proc()).resolve("self"), Path.of("/proc/self"));
         Files.createSymbolicLink(directory.resolve("etcd"), Path.of("/usr/bin/perl"));
