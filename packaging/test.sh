@@ -79,7 +79,7 @@ print_environment() {
     # Maven's package preserves the time of its build.
     stat -L -c '%s %Y' "$(command -v mvn)"
     list_jdks | while read -r _ home; do cat "$home/release"; done
-    for variable in GUARD_ROUNDS SCENARIO_TIMEOUT JAZZER_FUZZ JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS MAVEN_ARGS MAVEN_OPTS; do
+    for variable in AGENT_PACKAGE GUARD_ROUNDS SCENARIO_TIMEOUT JAZZER_FUZZ JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS MAVEN_ARGS MAVEN_OPTS; do
         printf '%s=%s\n' "$variable" "${!variable:-}"
     done
 }

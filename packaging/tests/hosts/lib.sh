@@ -67,8 +67,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 agent_runtime=$(package_runtime)
 host_packages=()
 
-# The package to install instead of the one that packaging/package.sh has built.
-package_file=
+# The package to install instead of the one that packaging/package.sh has built, such as that of an earlier release.
+package_file=${AGENT_PACKAGE:-}
 
 # package_name RUNTIME
 package_name() { if [ "$1" = native ]; then echo etcd-agent; else echo etcd-agent-jvm; fi; }

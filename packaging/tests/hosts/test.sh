@@ -34,7 +34,7 @@ The installation scenario always runs first.
   --list           only print the names of the scenarios
 
 Exits with 0 if all scenarios passed. If a scenario fails, the reason and the state of the hosts are printed, and the
-hosts are recreated.
+hosts are recreated. To test another package, such as that of an earlier release, set AGENT_PACKAGE to its file.
 END_OF_USAGE
 }
 
