@@ -22,11 +22,11 @@ short_clusters := golden integration quickstart
 ci_cpu := shellcheck image-jvm lint image-tools style package-jvm
 ci_clusters := hosts-jvm remote-jvm
 
-long_cpu := packages image image-trixie image-bullseye image-kubelet generator kubernetes etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook remote integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
-    five-hosts kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
+    five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
 # These jobs run five or more JVM agents.
 long_alone := double-failures quickstart-long
 
@@ -68,7 +68,7 @@ etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
 promtool shellcheck generator kubernetes:
 	$(job) tool 15 provide_$@
-image image-jvm image-tools image-trixie image-bullseye image-kubelet:
+image image-jvm image-tools image-trixie image-bullseye image-kubelet image-patroni:
 	$(job) tool 15 provide_image $@
 build:
 	$(job) build 12 build package
@@ -165,7 +165,11 @@ layouts: $(native)
 debian-13: packages image-trixie etcd-3.5 etcd-3.5.37
 	$(job) hosts 20 host_tests 450 --release trixie --etcd 3.5.37 --suite platforms
 systemd-247: packages image-bullseye etcd-3.5
-	$(job) hosts 10 host_tests 300 --release bullseye --etcd 3.5 least_privilege platform_unit platform_helper_unavailable
+	$(job) hosts 10 host_tests 300 --release bullseye --etcd 3.5 least_privilege dependent_services_keep_running platform_unit platform_helper_unavailable
+systemd-257: packages image-trixie etcd-3.5
+	$(job) hosts 7 host_tests 300 --release trixie --etcd 3.5 dependent_services_keep_running
+patroni: packages image-patroni etcd-3.5
+	$(job) hosts 10 host_tests 450 --etcd 3.5 patroni_keeps_running
 power-cuts: $(native)
 	$(job) hosts 30 host_tests 600 --suite power_cuts
 large-database: $(native)

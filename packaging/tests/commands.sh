@@ -28,6 +28,7 @@ provide_image() {
         image-tools) packages=("${tool_image_packages[@]}") ;;
         image-trixie) host_release=trixie packages=("${container_packages[@]}") ;;
         image-kubelet) packages=("${kubelet_packages[@]}") ;;
+        image-patroni) packages=("${patroni_packages[@]}") ;;
         image-bullseye) host_release=bullseye ;;
     esac
     directory=$(base_directory "${packages[@]}") && sha256sum <"$directory/var/lib/dpkg/status" >version

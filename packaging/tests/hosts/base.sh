@@ -20,6 +20,9 @@ tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server
 # The container engines, as trixie packages them.
 container_packages=(docker.io docker-cli podman crun)
 
+# A database whose failover depends on etcd.
+patroni_packages=(patroni python3-etcd postgresql)
+
 # The container runtime of the layout kubeadm.
 kubelet_packages=(containerd runc)
 

@@ -66,6 +66,47 @@ scenario_rolling_restart_under_load() {
     assert exits_with 0 ctl host2 rolling-restart -y --reason 'test'
 }
 
+# Hand-written units of Patroni and kube-apiserver depend on etcd's. host1 has the guard, which does too.
+scenario_dependent_services_keep_running() {
+    local before
+    expected_down=("${cluster_hosts[@]}")
+    assert for_each_host start_dependents && assert enable_guard host1 && before=$(describe_dependents) || return 1
+    assert exits_with 0 ctl host2 rolling-restart -y --settle 0 && assert [ "$(describe_dependents)" = "$before" ] || return 1
+
+    assert restart_until_breakpoint host1 hook && assert kill_agent host1 && assert clear_breakpoint host1 || return 1
+    revoke_leases host2 $(lock_leases host2)
+    wait_for_background
+    assert await_idle_cluster && assert [ "$(describe_dependents)" = "$before" ] && assert guard_is_active host1 || return 1
+
+    # A bound unit did not matter while it was not running.
+    assert on_host host2 systemctl start 'bound\x2dclient' && assert exits_with 3 ctl host2 restart &&
+        assert output_contains 'would also stop bound\x2dclient.service' && assert exits_with 3 ctl host2 leave -y && assert output_contains no-bound-units &&
+        assert exits_with 0 ctl host2 stop --dry-run --override no-bound-units --reason test && assert on_host host2 systemctl stop 'bound\x2dclient' || return 1
+
+    assert exits_with 0 ctl host2 stop && assert exits_with 0 ctl host2 recover --accept-loss host2 --settle 0 &&
+        assert [ "$(describe_dependents)" = "$before" ] || return 1
+    assert on_host host1 systemctl disable -q --now etcd-agent-guard && assert for_each_host stop_dependents
+}
+
+dependent_units=(requiring part indirect)
+
+start_dependents() {
+    local unit
+    for unit in requiring:Requires=etcd part:PartOf=etcd indirect:BindsTo=requiring 'bound\x2dclient:BindsTo=etcd'; do
+        printf '%s\n' '[Unit]' "${unit#*:}.service" After=etcd.service '[Service]' 'ExecStart=sleep infinity' '[Install]' WantedBy=rescue.target \
+            >"$(host_root "$1")/etc/systemd/system/${unit%:*}.service"
+    done
+    # systemd forgets a unit that does not run, unless another one refers to it.
+    on_host "$1" systemctl enable -q 'bound\x2dclient' && on_host "$1" systemctl start "${dependent_units[@]}"
+}
+
+stop_dependents() { on_host "$1" systemctl stop "${dependent_units[@]}"; }
+
+describe_dependents() {
+    local name
+    for name in "${cluster_hosts[@]}"; do on_host "$name" systemctl show -p MainPID "${dependent_units[@]}" | xargs; done
+}
+
 # Kills each agent in a different phase, while systemd stops or starts etcd. The next two scenarios cover the hook
 # phase.
 scenario_agent_crashes_during_rollout() {

@@ -65,6 +65,7 @@ all_scenarios() {
     scenarios_in release.sh
     scenarios_in upgrade.sh
     scenarios_in procedures.sh
+    scenarios_in patroni.sh
     scenarios_in platforms.sh
     scenarios_in kubeadm.sh
     scenarios_in scenarios.sh | tail -n 1
@@ -182,8 +183,9 @@ main() {
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
-    [[ ${selected[*]} != *@(incident_|evidence_|guard_quorum_)* ]] || require nft strace
+    [[ ${selected[*]} != *@(incident_|evidence_|guard_quorum_|rate_limit)* ]] || require nft strace
     [[ ${selected[*]} != *power_cuts_* ]] || { require mkfs.ext4 && host_disks=ext4; }
+    [[ ${selected[*]} != *patroni_* ]] || host_packages+=("${patroni_packages[@]}")
     [ "$host_release" != trixie ] || host_packages+=("${container_packages[@]}")
     setup_cluster "$version" "$layout" "$count"
     start_observer || die "cannot start the workload"

@@ -52,6 +52,9 @@ public enum GateId implements WireEnum {
     LOCK_AVAILABLE,
     SAME_MEMBER("This host has the peer address of the member to remove, unlike a clone of its host.", RECOVER, LEAVE),
     PEER_CONNECTIVITY("The member can make new connections to its peers, and they are stable.", RESTART, STOP, START),
+    NO_BOUND_UNITS(
+            "No running unit has BindsTo= on etcd. If you override this, start those units again yourself.",
+            RESTART, STOP, RECOVER, JOIN, REBUILD, LEAVE),
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
     PREFLIGHT(

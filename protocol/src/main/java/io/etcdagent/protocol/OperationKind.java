@@ -56,6 +56,11 @@ public enum OperationKind implements WireEnum {
         return this == STOP || this == GUARD;
     }
 
+    /** Returns whether the agent itself stops etcd in this operation, rather than permitting another program's job. */
+    public boolean stopsEtcd() {
+        return this == RESTART || this == STOP || changesLocalMember();
+    }
+
     /** Returns whether the operation never stops etcd. Any downtime during such an operation has another cause. */
     public boolean leavesEtcdRunning() {
         return this == DEFRAGMENT || this == CLEAR_ALARM || this == REMOVE;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.gates.BoundUnitsGate;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.PeerConnectivityGate;
@@ -90,7 +91,24 @@ public final class GateCheck {
         if (stage.request().kind() == OperationKind.RESTART && !stage.recordWritten()) {
             gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides()));
         }
+        checkBoundUnits(stage).ifPresent(gates::add);
         return gates;
+    }
+
+    /**
+     * Checks whether the operation would stop other units along with etcd. Returns empty if it would not, and in the
+     * recheck before the stop, which has to be quick.
+     */
+    public Optional<GateView> checkBoundUnits(GateStage stage) {
+        if (!stage.request().kind().stopsEtcd() || stage.recordWritten()) {
+            return Optional.empty();
+        }
+        try {
+            List<String> units = localEtcd.unit().boundUnits();
+            return units.isEmpty() ? Optional.empty() : Optional.of(BoundUnitsGate.bound(units, stage.overrides()));
+        } catch (UnitException e) {
+            return Optional.of(BoundUnitsGate.unknown(e.getMessage(), stage.overrides()));
+        }
     }
 
     public GateInput collect(GateStage stage) {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import java.util.ArrayList;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RebuildGates;
 import io.etcdagent.daemon.decision.steps.Steps;
@@ -27,7 +28,9 @@ public final class RebuildStopOperation extends Operation {
 
     @Override
     protected List<GateView> checkGates(GateStage stage) {
-        return RebuildGates.checkStop(observer.observe(), run.node().memberName(), run.request());
+        List<GateView> gates = new ArrayList<>(RebuildGates.checkStop(observer.observe(), run.node().memberName(), run.request()));
+services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+return gates;
     }
 
     @Override

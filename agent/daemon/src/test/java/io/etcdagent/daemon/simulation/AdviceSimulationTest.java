@@ -539,7 +539,7 @@ class AdviceSimulationTest {
 
             assertEquals(
                     List.of(
-                            "systemctl stop etcd.service",
+                            "systemctl stop etcd.service --job-mode=ignore-requirements",
                             "etcd-agentctl rebuild --dry-run",
                             "etcd-agentctl accept-rollback"),
                     cluster.advice(cluster.host3));

@@ -159,6 +159,7 @@ public final class CommandParser {
 
     private Command parseSystemctl() {
         flag("--no-block");
+flag("--job-mode=ignore-requirements");
         flag("--job-mode=ignore-dependencies");
         String verb = next();
         if (Set.of("status", "cat", "show").contains(verb)) {

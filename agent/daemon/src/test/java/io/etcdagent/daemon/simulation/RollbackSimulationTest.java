@@ -283,7 +283,7 @@ class RollbackSimulationTest {
 
             assertEquals(
                     List.of(
-                            "systemctl stop etcd.service",
+                            "systemctl stop etcd.service --job-mode=ignore-requirements",
                             "etcd-agentctl rebuild --dry-run",
                             "etcd-agentctl accept-rollback"),
                     steps.stream().map(NextStep::command).toList());

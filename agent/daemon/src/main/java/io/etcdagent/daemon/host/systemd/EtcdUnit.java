@@ -24,7 +24,7 @@ public interface EtcdUnit {
     default void checkControl() throws UnitException {}
 
     /**
-     * Stops etcd and waits until all its processes have exited.
+     * Stops etcd and waits until all its processes have exited. Other units keep running, except the {@link #boundUnits}.
      *
      * @throws UnitException if the stop fails or a process remains after the timeout
      */
@@ -57,6 +57,11 @@ public interface EtcdUnit {
 
     /** Returns the known files that affect how etcd starts: unit files, configuration and the binary. */
     default List<Path> settingsFiles() throws UnitException {
+        return List.of();
+    }
+
+    /** Returns the sorted names of the running units that stop whenever etcd does (BindsTo= in systemd.unit(5)). */
+    default List<String> boundUnits() throws UnitException {
         return List.of();
     }
 

@@ -11,7 +11,7 @@ import java.nio.file.Path;
  * @param log shows the last lines of etcd's log
  * @param settings shows the unit's configuration
  * @param start starts etcd
- * @param stop stops etcd, without any safety checks
+ * @param stop stops etcd, without any safety checks, and leaves the units that require it running
  */
 public record ManualCommands(String unit, String status, String log, String settings, String start, String stop) {
 
@@ -50,7 +50,7 @@ public record ManualCommands(String unit, String status, String log, String sett
                 "journalctl -u " + argument + " -n 50",
                 "systemctl cat " + argument,
                 "systemctl start " + argument,
-                "systemctl stop " + argument);
+                "systemctl stop " + argument + " --job-mode=ignore-requirements");
     }
 
     /** Returns whether etcd has no unit, so that the agent can neither stop nor start it. */

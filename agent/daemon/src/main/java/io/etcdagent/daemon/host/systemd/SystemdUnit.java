@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.host.systemd;
 
+import java.util.ArrayList;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.WireEnum;
@@ -137,6 +138,30 @@ public final class SystemdUnit implements EtcdUnit {
     public boolean isDisabled() throws UnitException {
         ServiceProperties properties = ServiceProperties.read(systemctl, unit, List.of("UnitFileState"));
         return DISABLED_STATES.contains(properties.get("UnitFileState"));
+    }
+
+    @Override
+    public List<String> boundUnits() throws UnitException {
+        String boundBy = ServiceProperties.read(systemctl, unit, List.of("BoundBy")).get("BoundBy");
+        // systemctl quotes a name that has a backslash, and doubles the backslash.
+        String names = boundBy.replace("\"", "").replace("\\\\", "\\");
+        List<String> running = new ArrayList<>();
+        for (String name : names.split(" ", -1)) {
+            if (!name.isEmpty() && mayBeRunning(name)) {
+                running.add(name);
+            }
+        }
+        return running.stream().sorted().toList();
+    }
+
+    private boolean mayBeRunning(String name) throws UnitException {
+        try {
+            String state = ServiceProperties.read(systemctl, new UnitName(name), List.of("ActiveState")).get("ActiveState");
+            return !Set.of("inactive", "failed", "deactivating").contains(state);
+        } catch (IllegalArgumentException ignored) {
+            // A type of unit that the agent does not query, such as a swap area.
+            return true;
+        }
     }
 
     @Override

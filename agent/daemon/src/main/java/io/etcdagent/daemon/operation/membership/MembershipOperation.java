@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.membership;
 
+import java.util.ArrayList;
 import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -42,7 +43,13 @@ abstract class MembershipOperation extends ResumableOperation {
 
     @Override
     protected final List<GateView> checkGates(GateStage stage) {
-        return evaluate(collect(stage), stage.overrides());
+        return checkGates(stage, collect(stage));
+}
+
+private List<GateView> checkGates(GateStage stage, GateInput input) {
+List<GateView> gates = new ArrayList<>(evaluate(input, stage.overrides()));
+services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+return gates;
     }
 
     /** A disruption record of the affected member does not block the operation. */
@@ -63,7 +70,7 @@ abstract class MembershipOperation extends ResumableOperation {
         enterDryRun();
         GateStage stage = GateStage.withoutLock(run);
         GateInput input = collect(stage);
-        OperationResult result = dryRunResult(evaluate(input, stage.overrides()));
+        OperationResult result = dryRunResult(checkGates(stage, input));
         return result.state() == OperationState.SUCCEEDED
                 ? result.withNotice(result.notice().withDetails(describePlan(input.cluster())))
                 : result;

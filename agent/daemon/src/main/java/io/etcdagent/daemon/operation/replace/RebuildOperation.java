@@ -295,6 +295,7 @@ public final class RebuildOperation extends ResumableOperation {
         Set<GateId> overrides = GateStage.withoutLock(run).overrides();
         List<GateView> gates = new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), overrides));
         gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD, overrides));
+services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::add);
         if (Gate.failed(gates).isEmpty()) {
             gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request()));
         }

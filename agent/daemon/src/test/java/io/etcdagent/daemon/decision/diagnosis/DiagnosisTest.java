@@ -296,7 +296,7 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_wipedMemberInRestartLoopWithoutQuorum_suggestsStop() {
-        String stop = "systemctl stop etcd.service";
+        String stop = "systemctl stop etcd.service --job-mode=ignore-requirements";
         for (Consumer<ClusterFixture> outage :
                 List.<Consumer<ClusterFixture>>of(DiagnosisTest::loseQuorum, ClusterFixture::noMemberList)) {
             assertTrue(wipedMemberSteps(crashLooping(3, 1).cluster(outage)).contains(stop));

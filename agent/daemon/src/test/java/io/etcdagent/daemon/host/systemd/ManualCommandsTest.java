@@ -11,7 +11,7 @@ class ManualCommandsTest {
     void systemd_escapedInstanceName_isShellQuoted() {
         ManualCommands commands = ManualCommands.systemd("etcd@k8s\\x2devents.service");
 
-        assertEquals("systemctl stop 'etcd@k8s\\x2devents.service'", commands.stop());
+        assertEquals("systemctl stop 'etcd@k8s\\x2devents.service' --job-mode=ignore-requirements", commands.stop());
         assertEquals("journalctl -u 'etcd@k8s\\x2devents.service' -n 50", commands.log());
     }
 }

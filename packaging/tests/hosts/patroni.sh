@@ -1,0 +1,88 @@
+# shellcheck shell=bash
+# A host scenario with Debian's Patroni and PostgreSQL on the etcd hosts. Sourced after scenarios.sh, whose conventions
+# apply. Needs three hosts.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+scenario_patroni_keeps_running() {
+    local before victim rows
+    expected_down=("${cluster_hosts[@]}")
+    assert for_each_host start_patroni && assert await 180 has_two_replicas && assert start_sql_writes && assert await_sql_writes || return 1
+    before=$(describe_postgres)
+    log "$before"
+
+    assert exits_with 0 ctl host1 rolling-restart -y && assert postgres_is_undisturbed "$before" || return 1
+    assert exits_with 0 ctl host1 defragment --cluster -y && assert postgres_is_undisturbed "$before" || return 1
+
+    # The member beside the primary crashes, and loses its data.
+    victim=$(awk '$2 == "primary" { print $1 }' <<<"$before")
+    assert make_leader "$(other_host "$victim")" && assert add_drop_in "$victim" etcd.service '[Service]' Restart=no &&
+        assert on_host "$victim" sh -c 'systemctl kill -s KILL etcd && rm -r "$1/member"' sh "$(data_directory)" &&
+        assert exits_with 0 ctl "$victim" recover -y && assert postgres_is_undisturbed "$before" || return 1
+
+    assert on_host host1 systemctl stop sql-writer && rows=$(count_sql_writes) && log "    $rows SQL writes" &&
+        assert [ "$(sql "$primary_dsn" 'select count(*) from writes')" -ge "$rows" ] && assert for_each_host stop_patroni
+}
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+primary_dsn='host=host1,host2,host3 target_session_attrs=read-write'
+
+# sql DSN STATEMENT
+sql() { on_host host1 psql -XAtq "$1 user=postgres connect_timeout=5" -c "$2" </dev/null; }
+
+# start_patroni HOST: the unit is a hand-written one, and the lease is the shortest that Patroni allows.
+start_patroni() {
+    local root address
+    root=$(host_root "$1") address=$(host_address "$1")
+    install -D -m 0644 -t "$root/etc/patroni" "$ca_directory"/{ca,client,client-key}.pem
+    cat >"$root/etc/patroni/test.yml" <<END
+scope: test
+name: $1
+restapi: {listen: '$address:8008', connect_address: '$address:8008'}
+etcd3:
+  hosts: host1:2379,host2:2379,host3:2379
+  protocol: https
+  cacert: /etc/patroni/ca.pem
+  cert: /etc/patroni/client.pem
+  key: /etc/patroni/client-key.pem
+bootstrap:
+  dcs: {ttl: 20, loop_wait: 2, retry_timeout: 9}
+postgresql:
+  listen: '$address:5432'
+  connect_address: '$address:5432'
+  data_dir: /var/lib/postgresql/test
+  bin_dir: $(on_host "$1" sh -c 'echo /usr/lib/postgresql/*/bin')
+  basebackup: {checkpoint: fast}
+  pg_hba: [host all all samenet trust, host replication all samenet trust]
+  authentication: {superuser: {username: postgres}, replication: {username: replicator}}
+END
+    printf '%s\n' '[Unit]' Requires=etcd.service After=etcd.service '[Service]' User=postgres KillMode=process \
+        'ExecStart=/usr/bin/patroni /etc/patroni/test.yml' >"$root/etc/systemd/system/patroni.service"
+    on_host "$1" sh -c 'systemctl stop "postgresql@*" && systemctl daemon-reload && systemctl start patroni'
+}
+
+stop_patroni() { on_host "$1" systemctl stop patroni; }
+
+has_two_replicas() { [ "$(sql "$primary_dsn" "select count(*) from pg_stat_replication where state = 'streaming' and application_name like 'host_'" 2>/dev/null)" = 2 ]; }
+
+# Writes through one connection, and ends at the first error.
+start_sql_writes() {
+    sql "$primary_dsn" 'create table writes (id serial)' &&
+        on_host host1 systemd-run -q --unit=sql-writer -p StandardOutput=file:/run/sql-writes sh -c \
+            "while echo 'insert into writes default values;'; do sleep 0.05; done | psql -X -v ON_ERROR_STOP=1 '$primary_dsn user=postgres'"
+}
+
+count_sql_writes() { on_host host1 grep -c '^INSERT' /run/sql-writes; }
+has_sql_writes() { [ "$(count_sql_writes)" -ge "$1" ]; }
+
+# Waits for more writes than fit into two of Patroni's cycles.
+await_sql_writes() { await 30 has_sql_writes $(($(count_sql_writes) + 100)); }
+
+# Prints each host's role, the start time of its PostgreSQL, and the PID of its Patroni.
+describe_postgres() {
+    local name query="select case when pg_is_in_recovery() then 'replica ' else 'primary ' end || pg_postmaster_start_time()"
+    for name in "${cluster_hosts[@]}"; do echo "$name $(sql "host=$name" "$query") $(main_pid "$name" patroni)"; done
+}
+
+# postgres_is_undisturbed DESCRIPTION
+postgres_is_undisturbed() { assert await_sql_writes && assert [ "$(describe_postgres)" = "$1" ] && assert has_two_replicas; }
