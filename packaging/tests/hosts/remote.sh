@@ -4,6 +4,7 @@
 # shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
 
 ssh_hosts=ssh://deploy@host1,ssh://deploy@host2,ssh://deploy@host3
+sudo_hosts=${ssh_hosts//deploy/ops}
 
 # The scripts of etcd's package restart etcd, and those of the agent's package restart the agent.
 reinstall='dpkg -i /root/etcd-agent.deb && dpkg-reconfigure -f noninteractive etcd-server'
@@ -16,22 +17,51 @@ scenario_remote_command_on_all_hosts() {
 }
 
 scenario_remote_command_through_list() {
+    local logins
     assert create_operator && assert make_leader host1 || return 1
-    assert exits_with 0 remotely restart --settle 0 -- sh -c 'echo "<$MEMBER_NAME>"; ssh "$MEMBER_HOST" "$1"' sh "$reinstall" && log "$output" &&
-        assert [ "$(grep -x '<host.>' <<<"$output" | xargs)" = '<host2> <host3> <host1>' ] &&
+    # The rule for dial-stdio grants no command as root. That is found before the first host is stopped.
+    assert exits_with 3 on_admin etcd-agentctl --host ssh://host2,ssh://deploy@host1 restart -- true && log "$output" && assert output_contains 'cannot run on host1' &&
+        assert exits_with 2 on_host host1 env ETCD_AGENTCTL_HOST="$sudo_hosts" etcd-agentctl restart -- true && assert verify_report || return 1
+    logins=$(count_logins host2)
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- \
+        sh -c 'echo "<$MEMBER_NAME,$(hostname),$(systemctl is-active etcd)>"; eval "$1"' sh "$reinstall" && log "$output" &&
+        assert [ "$(grep -x '<host.*>' <<<"$output" | xargs)" = '<host2,host2,inactive> <host3,host3,inactive> <host1,host1,inactive>' ] &&
+        assert [ "$(count_logins host2)" = $((logins + 1)) ] && assert await 10 is_logged_out &&
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" && assert make_leader host1 || return 1
     expected_down=(host2)
-    assert exits_with 1 remotely restart --settle 0 -- sh -c 'exit 3' && log "$output" && assert output_contains 'failed with exit status 3' &&
-        assert output_contains "--host $ssh_hosts -- sh -c 'exit 3'" && assert member_is_healthy host2
+    assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- sh -c 'exit 3' && log "$output" && assert output_contains 'failed with exit status 3' &&
+        assert output_contains "--host $sudo_hosts -- sh -c 'exit 3'" && assert member_is_healthy host2
+}
+
+# host2 accepts five new connections, and then hardly any, as with "ufw limit".
+scenario_remote_rate_limit() {
+    expected_down=(host2)
+    assert create_operator && assert ip netns exec "ea-$run_id-host2" nft 'add table inet ssh; add chain inet ssh input { type filter hook input priority 0; };
+        add rule inet ssh input tcp dport 22 tcp flags syn limit rate over 1/minute burst 5 packets drop' || return 1
+    assert exits_with 0 on_admin timeout -s KILL 60 etcd-agentctl --host ssh://host2 restart --settle 0 -- sh -c hostname && assert grep -qx host2 <<<"$output" &&
+        assert ip netns exec "ea-$run_id-host2" nft delete table inet ssh
 }
 
 scenario_remote_command_interrupted() {
     local wait='echo running; exec sleep 600' outlive='echo running; while [ -t 0 ]; do sleep 0.2; done; systemctl is-active -q etcd || touch /run/finished'
+    local hold='echo running; until rm /run/release 2>/dev/null; do sleep 0.2; done'
     expected_down=(host2)
     assert create_operator && assert make_leader host1 || return 1
 
-    start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" restart -- sh -c "$wait" && signal_job INT '^running' &&
+    start_job host2 etcd-agentctl restart -- sh -c "$wait" && signal_job INT '^running' &&
         assert [ "$exit_status" = 130 ] && assert output_contains 'was started and is healthy' && assert await_idle_cluster || return 1
+
+    # On a terminal, Ctrl-C reaches the command on the other host.
+    assert exits_with 1 press_ctrl_c_when_running "etcd-agentctl --host $sudo_hosts restart -- sh -c '$wait'" && log "$output" &&
+        assert output_contains 'was started and is healthy' && assert await_idle_cluster || return 1
+
+    # Without one, the caller gets an answer while the command still runs, and the host goes on by itself.
+    start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" restart -- sh -c "$hold" && signal_job INT '^running' && assert [ "$exit_status" = 130 ] &&
+        assert output_contains 'starts etcd by itself' && assert await 10 is_logged_out && assert on_host host2 touch /run/release && assert await_idle_cluster || return 1
+
+    # The workstation is turned off, while sudo has a terminal.
+    start_job "$admin_host" env TERM=xterm script -qec "etcd-agentctl --host $sudo_hosts restart -- sh -c '$hold'" /dev/null && assert await 60 job_has_printed '^running' &&
+        assert on_admin sh -c 'pkill -KILL -x ssh; rm -rf /tmp/ssh[0-9]*' && wait_for_background && assert on_host host2 touch /run/release && assert await_idle_cluster || return 1
 
     # The caller's own session is dropped. When its shell exits, the command gets SIGHUP too.
     start_job "$admin_host" ssh -tt host2 "etcd-agentctl restart -- sh -c '$wait'; exit" && signal_job KILL '^running' && assert await_idle_cluster || return 1
@@ -41,8 +71,8 @@ scenario_remote_command_interrupted() {
         assert await_idle_cluster && assert on_host host2 rm /run/finished || return 1
 
     # The host cannot be reached when the command ends.
-    start_job "$admin_host" etcd-agentctl --host ssh://host2 restart -- ssh host2 systemctl stop ssh && assert await 60 job_has_printed 'Waiting for the agent' &&
-        assert on_host host2 systemctl start ssh && wait_for_background && assert [ "$exit_status" = 0 ] && assert await_idle_cluster || return 1
+    assert exits_with 6 on_admin etcd-agentctl --host ssh://host2 restart -- sh -c 'systemctl stop ssh; pkill -KILL -x sshd' &&
+        assert await_idle_cluster && assert on_host host2 systemctl start ssh || return 1
 
     start_job host2 etcd-agentctl restart -- sh -c "$wait" && signal_job KILL '^running' &&
         assert exits_with 5 remotely health && log "$output" && assert output_contains 'etcd-agentctl --host ssh://deploy@host2 start' || return 1
@@ -119,16 +149,28 @@ remote_health_matches() { output=$(remotely health 2>&1); tr '\n' ' ' <<<"$outpu
 
 has_no_leader() { [ -z "$(status_field "$1" leader)" ]; }
 
-# Provides the admin host with etcd-agentctl, and the members with the user deploy, who has sudo.
+# Provides the admin host with etcd-agentctl, and the members with two users: deploy may only reach the agent through
+# sudo, and ops may run anything.
 create_operator() {
     ! on_host_quietly host1 id deploy || return 0
-    create_admin_host && install_ctl_on_admin && for_each_host add_login deploy && for_each_host allow_sudo
+    create_admin_host && install_ctl_on_admin && for_each_host add_login deploy && for_each_host add_login ops && for_each_host allow_sudo
 }
 
 # add_login USER HOST
 add_login() { on_host "$2" sh -c 'useradd -m -p "*" "$1" && install -D -m 0644 /root/.ssh/authorized_keys "/home/$1/.ssh/authorized_keys"' sh "$1"; }
 
-allow_sudo() { on_host "$1" install -m 0440 /dev/stdin /etc/sudoers.d/deploy <<<'deploy ALL=(root) NOPASSWD: /usr/bin/etcd-agentctl dial-stdio'; }
+allow_sudo() { on_host "$1" install -m 0440 /dev/stdin /etc/sudoers.d/deploy <<<$'deploy ALL=(root) NOPASSWD: /usr/bin/etcd-agentctl dial-stdio\nops ALL=(root) NOPASSWD: ALL'; }
+
+count_logins() { on_host "$1" journalctl -u ssh -o cat | grep -c '^Accepted'; }
+
+is_logged_out() { ! on_host_quietly "$admin_host" sh -c 'pgrep -x ssh || ls -d /tmp/ssh[0-9]*'; }
+
+# press_ctrl_c_when_running COMMAND_LINE: runs it on a terminal of the admin host.
+press_ctrl_c_when_running() {
+    : >"$hosts_work/background.out"
+    { await 90 job_has_printed '^running' && printf '\003' && await 90 job_has_printed 'Ended at'; } |
+        on_host "$admin_host" env TERM=xterm NO_COLOR=1 script -qec "$1" /dev/null | tee "$hosts_work/background.out"
+}
 
 # start_job HOST COMMAND…: runs the command in a process group of its own, as a terminal would.
 start_job() {

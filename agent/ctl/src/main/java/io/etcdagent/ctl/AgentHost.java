@@ -1,5 +1,7 @@
 package io.etcdagent.ctl;
 
+import java.time.Duration;
+import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
@@ -15,6 +17,7 @@ final class AgentHost {
     private final Optional<String> address;
     private final String name;
     private final AgentClient client;
+    private final Optional<SshTransport> ssh;
 
     /** The names by which the agents' steps may refer to this host. */
     private final Set<String> aliases = ConcurrentHashMap.newKeySet();
@@ -26,6 +29,16 @@ final class AgentHost {
      * @param name the host in that address
      */
     AgentHost(Optional<String> address, String name, AgentClient client) {
+        this(address, name, client, Optional.empty());
+    }
+
+    /** Creates a host that is reached through SSH, without logging in. */
+    AgentHost(SshTransport ssh, Duration timeout) {
+        this(Optional.of(ssh.name()), ssh.host(), new AgentClient(ssh, timeout), Optional.of(ssh));
+    }
+
+    private AgentHost(Optional<String> address, String name, AgentClient client, Optional<SshTransport> ssh) {
+        this.ssh = ssh;
         this.address = address;
         this.name = name;
         this.client = client;
@@ -38,6 +51,11 @@ final class AgentHost {
 
     String name() {
         return name;
+    }
+
+    /** Returns the SSH login, or empty for the local agent and for TLS. */
+    Optional<SshTransport> ssh() {
+        return ssh;
     }
 
     AgentClient client() {

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.NextStep;
 import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.protocol.Notice;
@@ -114,8 +115,7 @@ final class AgentOptions {
 
     private AgentHost remoteHost(String address, Duration timeout) throws CommandException, TlsFilesException {
         if (address.startsWith(SshTransport.SCHEME)) {
-            SshTransport transport = new SshTransport(address);
-            return new AgentHost(Optional.of(address), transport.host(), new AgentClient(transport, timeout));
+            return new AgentHost(new SshTransport(address), timeout);
         }
         AgentAddress tcpAddress = AgentAddress.parse(address);
         if (cert == null && variable(CERT_VARIABLE).isEmpty()) {
@@ -159,6 +159,19 @@ final class AgentOptions {
         if (host != null) {
             throw usage("This command reads local files and does not support --host. Run it on that host, or copy the"
                     + " files.");
+        }
+    }
+
+    /**
+     * Rejects hosts that only the variable names, for a command line that would otherwise look as if it acted on this
+     * host.
+     */
+    void requireExplicitHosts() throws CommandException {
+        if (host == null && socket == null && variable(HOST_VARIABLE).isPresent()) {
+            throw new CommandException(
+                    ExitCode.USAGE,
+                    Notice.of(HOST_VARIABLE + " is set, so it is unclear where the command should run. Nothing was stopped.")
+                            .withNext(NextStep.manual("Name the hosts with --host, or unset the variable to restart this host's member")));
         }
     }
 

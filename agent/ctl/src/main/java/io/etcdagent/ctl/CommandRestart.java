@@ -28,7 +28,8 @@ import java.util.stream.Collectors;
  * {@code restart -- COMMAND}: a stop, the caller's command, and a start, on each selected host in turn. The agent only
  * sees the stop and the start, so if this process is killed, the member stays under maintenance.
  *
- * <p>Invariant: etcd is not started while the command runs, and is started once it has ended, however it has.
+ * <p>Invariant: the command runs on the host of the stopped member. etcd is not started while it runs, and is started
+ * once it has ended, however it has. For another host, this class only waits for the turn; see {@link RemoteRestart}.
  */
 final class CommandRestart {
 
@@ -43,6 +44,7 @@ final class CommandRestart {
     private final OperationRequest restart;
     private final List<String> command;
     private final Interruption interruption;
+    private final RemoteRestart remote;
 
     /** The {@link System#nanoTime} until which failing gates are waited for. */
     private long patienceEnd = System.nanoTime();
@@ -59,15 +61,20 @@ final class CommandRestart {
         this.restart = restart;
         this.command = command;
         this.interruption = ctl.delayExit();
+        this.remote = new RemoteRestart(ctl, restart, command);
     }
 
-    ExitCode run() throws AgentException, CommandException, InterruptedException {
-        if (!ctl.isExecutable(command.get(0))) {
-            throw CommandException.usage("Command not found: " + command.get(0) + ". Nothing was stopped.");
-        }
+    ExitCode run() throws AgentException, CommandException, IOException, InterruptedException {
+        interruption.setListener(() -> terminal.printError("Interrupted. No further member will be stopped."));
+        requireUsableHosts();
         Survey survey = Survey.of(ctl.hosts());
         survey.requireAll(ctl);
         requireOneCluster(survey);
+        for (AgentHost host : ctl.hosts()) {
+            if (host.ssh().isPresent() && !interruption.isRequested()) {
+                remote.check(host);
+            }
+        }
         List<AgentHost> remaining = new ArrayList<>(ctl.hosts());
         while (!remaining.isEmpty()) {
             ctl.select(remaining.get(0));
@@ -87,6 +94,22 @@ final class CommandRestart {
             remaining.remove(ctl.host());
         }
         return ExitCode.OK;
+    }
+
+    private void requireUsableHosts() throws CommandException {
+        ctl.agentOptions.requireExplicitHosts();
+        for (AgentHost host : ctl.hosts()) {
+            if (host.address().isPresent() && host.ssh().isEmpty()) {
+                Notice notice = Notice.of("A command cannot run on " + host.name() + " over TLS. Nothing was stopped.")
+                        .withDetail("Use ssh:// in --host, or do your work between these steps, one host at a time.")
+                        .withNext("To stop the member", "etcd-agentctl stop")
+                        .withNext("To start it afterward", "etcd-agentctl start");
+                throw new CommandException(ExitCode.USAGE, ctl.steps(host).apply(notice));
+            }
+            if (host.address().isEmpty() && !ctl.isExecutable(command.get(0))) {
+                throw CommandException.usage("Command not found: " + command.get(0) + ". Nothing was stopped.");
+            }
+        }
     }
 
     private static NodeHealth node(AgentHost host, Survey survey) {
@@ -131,10 +154,10 @@ final class CommandRestart {
     }
 
     private ExitCode restart(AgentHost host, NodeHealth node)
-            throws AgentException, CommandException, InterruptedException {
+            throws AgentException, CommandException, IOException, InterruptedException {
         OperationView stop = stopInTurn(host, node).orElse(null);
         if (stop == null) {
-            terminal.printError("Interrupted. " + host.name() + " was not stopped.");
+            terminal.printError(host.name() + " was not stopped.");
             return ExitCode.FAILED;
         }
         if (stop.state() != OperationState.SUCCEEDED) {
@@ -142,20 +165,26 @@ final class CommandRestart {
             return ExitCode.of(stop.state());
         }
 
+        ExitCode result = host.ssh().isPresent() ? remote.run(host, interruption) : runCommandAndStart(node);
+        patienceEnd = System.nanoTime() + GATE_TIMEOUT.toNanos();
+        return result;
+    }
+
+    private ExitCode runCommandAndStart(NodeHealth node) throws CommandException, InterruptedException {
         Optional<String> failure =
-                interruption.isRequested() ? Optional.of("The command was not run.") : runCommand(host, node);
+                interruption.isRequested() ? Optional.of("The command was not run.") : runCommand(node);
         interruption.setListener(() -> terminal.printError("Exiting once etcd has been started."));
         OperationView start = start(node);
         interruption.setListener(() -> {});
         runner.printResult(start);
         failure.ifPresent(message -> terminal.printError(Color.RED.apply(message)));
-        patienceEnd = System.nanoTime() + GATE_TIMEOUT.toNanos();
         return start.state() == OperationState.SUCCEEDED && failure.isEmpty() ? ExitCode.OK : ExitCode.FAILED;
     }
 
     /**
      * Returns the stop, or the dry run that has refused it. Returns empty after an interruption. The waiting is done
      * here, because a request that was queued in the agent would stop etcd even after this process has died.
+     * Another host stops its member itself, so for that host the dry run is returned once it passes.
      */
     private Optional<OperationView> stopInTurn(AgentHost host, NodeHealth node)
             throws AgentException, CommandException, InterruptedException {
@@ -168,7 +197,7 @@ final class CommandRestart {
             // Unlike a stop, a restart is refused if etcd would not start again.
             OperationView result = runner.runQuietly(restart.withDryRun(true));
             if (result.state() == OperationState.SUCCEEDED && !interruption.isRequested()) {
-                result = stop(host, node);
+                result = host.ssh().isPresent() ? result : stop(host, node);
                 if (result.state() != OperationState.REFUSED) {
                     return Optional.of(result);
                 }
@@ -184,7 +213,7 @@ final class CommandRestart {
         }
     }
 
-    /** Ctrl-C also ends the ssh that carries the request, so the response may be lost. */
+    /** Stops the local member. Ctrl-C cancels the stop if that is still possible. */
     private OperationView stop(AgentHost host, NodeHealth node) throws CommandException, InterruptedException {
         try {
             OperationView stop = runner.submitPatiently(
@@ -240,7 +269,8 @@ final class CommandRestart {
                         record.memberName() + " is under maintenance, requested by " + record.requestedBy() + ".");
     }
 
-    private static void cancel(AgentHost host, OperationView stop) {
+    private void cancel(AgentHost host, OperationView stop) {
+        terminal.printError("Interrupted. Canceling the stop.");
         try {
             host.client().cancelOperation(stop.id());
         } catch (AgentException ignored) {
@@ -249,13 +279,13 @@ final class CommandRestart {
     }
 
     /** Returns the failure, if any. */
-    private Optional<String> runCommand(AgentHost host, NodeHealth node) throws InterruptedException {
+    private Optional<String> runCommand(NodeHealth node) throws InterruptedException {
         String line = command.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
-        terminal.printError(Color.BOLD.apply(node.memberName() + " is stopped. Running: " + line));
+        terminal.printError(Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
         ProcessBuilder builder = new ProcessBuilder(command).inheritIO();
         // etcd and the agent would take a variable that begins with ETCD_ for a setting.
         builder.environment().put("MEMBER_NAME", node.memberName());
-        builder.environment().put("MEMBER_HOST", host.address().isPresent() ? host.name() : node.host());
+        builder.environment().put("MEMBER_HOST", node.host());
         try {
             Process process = builder.start();
             // The terminal signals the command too. One that goes on, such as a package manager, is not killed halfway.
@@ -268,7 +298,7 @@ final class CommandRestart {
         }
     }
 
-    /** The command may have restarted the agent or its host, and the connection may have dropped meanwhile. */
+    /** Starts the local member. Waits for the agent, which the command may have restarted. */
     private OperationView start(NodeHealth node) throws CommandException, InterruptedException {
         try {
             return runner.follow(runner.submitPatiently(

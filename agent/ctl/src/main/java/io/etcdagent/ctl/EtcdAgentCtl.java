@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
@@ -85,7 +86,11 @@ final class EtcdAgentCtl {
     /** The host that the next request is for. */
     private @Nullable AgentHost selected;
 
-    private @Nullable Interruption interruption;
+    private volatile @Nullable Interruption interruption;
+
+    /** Closes the SSH logins after a signal. Null if there are none. */
+    private @Nullable InterruptHook logoutHook;
+
 
     private @Nullable ParseResult parseResult;
 
@@ -134,6 +139,14 @@ final class EtcdAgentCtl {
     List<AgentHost> hosts() throws CommandException {
         if (hosts == null) {
             hosts = agentOptions.hosts(timeout);
+            if (hosts.stream().anyMatch(host -> host.ssh().isPresent())) {
+                logoutHook = new InterruptHook(() -> {
+                    // A command that delays its exit still needs the logins.
+                    if (interruption == null) {
+                        logOut();
+                    }
+                });
+            }
         }
         return hosts;
     }
@@ -207,8 +220,16 @@ final class EtcdAgentCtl {
         return interruption;
     }
 
-    /** Ends the effect of {@link #delayExit}. */
-    void allowExit() {
+    private void logOut() {
+        Objects.requireNonNull(hosts).forEach(host -> host.ssh().ifPresent(SshTransport::close));
+    }
+
+    /** Closes the SSH logins, and ends the effect of {@link #delayExit}. */
+    void close() {
+        if (logoutHook != null) {
+            logOut();
+            logoutHook.remove();
+        }
         if (interruption != null) {
             terminal.out().flush();
             interruption.close();

@@ -26,7 +26,6 @@ final class EventFollower<T extends Record> {
     /** Long enough for the agent's host to reboot. */
     static final Duration RECONNECT_TIMEOUT = Duration.ofMinutes(10);
 
-    private static final long RECONNECT_DELAY_MILLIS = 500;
     private static final int NOT_FOUND = 404;
     private static final int UNAVAILABLE = 503;
 
@@ -41,6 +40,7 @@ final class EventFollower<T extends Record> {
     private final Consumer<String> statusListener;
     private final Duration reconnectTimeout;
     private final RemoteSteps steps;
+    private final Backoff backoff = new Backoff();
 
     /** The {@link System#nanoTime} at which the connection was lost, or null while connected. */
     private @Nullable Long disconnectedAtNanos;
@@ -97,6 +97,7 @@ final class EventFollower<T extends Record> {
     /** Reads from one connection. Returns the last event, or empty if the connection is lost before that event. */
     private Optional<T> readEvents(Consumer<T> listener) throws AgentException, CommandException, InterruptedException {
         String reason = "The agent closed the connection.";
+        AgentException failure = null;
         try (EventStream<T> events = source.open()) {
             for (Optional<T> event = events.next(); event.isPresent(); event = events.next()) {
                 onConnected();
@@ -110,6 +111,7 @@ final class EventFollower<T extends Record> {
                 throw e;
             }
             reason = String.valueOf(e.getMessage());
+            failure = e;
         } catch (AgentProblemException e) {
             int status = e.problem().status();
             if (disconnectedAtNanos != null && status == NOT_FOUND) {
@@ -122,7 +124,7 @@ final class EventFollower<T extends Record> {
             reason = e.problem().detail();
         }
         onDisconnected(reason);
-        TimeUnit.MILLISECONDS.sleep(RECONNECT_DELAY_MILLIS);
+        TimeUnit.MILLISECONDS.sleep(backoff.next(failure).toMillis());
         return Optional.empty();
     }
 

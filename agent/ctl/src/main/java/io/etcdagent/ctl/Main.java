@@ -113,7 +113,7 @@ public final class Main {
                     .buildCommandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
                     .execute(arguments);
         } finally {
-            ctl.allowExit();
+            ctl.close();
         }
     }
 

@@ -83,16 +83,16 @@ final class OperationCommands {
                         + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
                         + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
-                "With -- COMMAND, waits for its turn, stops the member, runs COMMAND on this machine, and starts the member."
+                "With -- COMMAND, waits for its turn, stops the member, runs COMMAND on its host, and starts the member."
                         + " etcd is also started if COMMAND fails or is interrupted; the exit status is then not 0. COMMAND gets the variables"
-                        + " MEMBER_NAME and MEMBER_HOST. With a list in --host, goes through the hosts, leader last, and ends at the first failure."
+                        + " MEMBER_NAME and MEMBER_HOST. With ssh:// hosts in --host, goes through them, leader last, and ends at the first failure."
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
                 "  etcd-agentctl restart --reason 'new certificates'",
                 "  etcd-agentctl restart --if-required",
                 "  etcd-agentctl restart -- apt-get -y upgrade",
-                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 restart -- ./patch",
+                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 restart -- sync",
                 "  etcd-agentctl restart --hook patch-host --reason 'security updates'",
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
@@ -111,7 +111,7 @@ final class OperationCommands {
         private List<String> command = new ArrayList<>();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.RESTART)
                     .withHook(hook.name())
                     .withIfRequired(hook.isRestartIfRequired())

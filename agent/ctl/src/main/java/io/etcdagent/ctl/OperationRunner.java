@@ -33,7 +33,6 @@ final class OperationRunner {
     /** The start timeout of etcd-agent.service. */
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
 
-    private static final Duration RESUBMIT_DELAY = Duration.ofMillis(500);
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
@@ -171,6 +170,7 @@ final class OperationRunner {
             throws AgentException, CommandException, InterruptedException {
         String idempotencyKey = UUID.randomUUID().toString();
         long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        Backoff backoff = new Backoff();
         for (boolean first = true; ; first = false) {
             try {
                 return ctl.agent().startOperation(request, idempotencyKey);
@@ -184,8 +184,8 @@ final class OperationRunner {
                                     : e.getMessage() + ".")
                             + " Waiting for the agent.");
                 }
+                Thread.sleep(backoff.next(e).toMillis());
             }
-            Thread.sleep(RESUBMIT_DELAY.toMillis());
         }
     }
 

@@ -119,6 +119,15 @@ final class OperationCommandsTest extends CtlFixture {
     }
 
     @Test
+    void restart_commandAndHostsOnlyInVariable_isRefused() {
+        for (String hosts : List.of("ssh://e1.invalid", "ssh://e1.invalid,ssh://e2.invalid")) {
+            environment.put("ETCD_AGENTCTL_HOST", hosts);
+
+            assertEquals(2, assertErrContains("unclear where the command should run", ctl("restart", "--", "true")));
+        }
+    }
+
+    @Test
     void everyCommand_notReadOnly_acceptsYes() {
         Pattern readOnly = Pattern.compile(
                 "health|members|gates|diagnose|lock|operations|keys|get|prefixes|watch|leases|users|roles|completion"

@@ -120,6 +120,14 @@ final class RemoteCtlTest extends CtlFixture {
     }
 
     @Test
+    void restart_commandOverTls_pointsToStopAndStart() {
+        setVariables("");
+
+        assertUsageError("etcd-agentctl --host db1 stop", "restart --host db1 -- true");
+        assertUsageError("etcd-agentctl --host db2 start", "restart --host ssh://db1,db2 -- true");
+    }
+
+    @Test
     void list_commandActsOnOneMember_isRefused() {
         assertUsageError("must name one host", "recover --yes --host ssh://e1,ssh://e2");
         assertUsageError("use rolling-restart", "restart --host ssh://e1,ssh://e2");

@@ -1,5 +1,8 @@
 package io.etcdagent.protocol.client;
 
+import io.etcdagent.protocol.ShellWords;
+import java.util.stream.Stream;
+import java.util.stream.Collectors;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.IOException;
 import java.io.InputStream;
@@ -14,7 +17,8 @@ import java.util.regex.Pattern;
 /**
  * Connects to the socket of a remote agent through the caller's own {@code ssh}, with its configuration, keys and
  * prompts. The caller has the role of root there if {@code sudo} allows {@link StdioBridge} without a password, and
- * otherwise that of the remote user. Each connection is one SSH session; see ControlMaster in ssh_config(5).
+ * otherwise that of the remote user. All connections share one login, which stays open until {@link #close}, or for an
+ * hour after its last use.
  */
 public final class SshTransport extends Transport {
 
@@ -27,6 +31,10 @@ public final class SshTransport extends Transport {
     /** The login shell need not be a POSIX shell. A sudo that refuses has read no input. */
     private static final String REMOTE_COMMAND = "sh -c '[ $(id -u) = 0 ] || { sudo -n etcd-agentctl "
             + StdioBridge.COMMAND + " 2>/dev/null && exit; }; exec etcd-agentctl " + StdioBridge.COMMAND + "'";
+
+    /** Runs etcd-agentctl with the script's arguments on the host itself, whichever hosts its environment selects. */
+    private static final String CTL_SCRIPT = "unset ETCD_AGENTCTL_HOST; set -- etcd-agentctl \"$@\"; [ $(id -u) = 0 ] ||"
+            + " { sudo -n -l \"$@\" >/dev/null 2>&1 && exec sudo -n \"$@\"; }; exec \"$@\"";
 
     /** The time for answering ssh's prompts. A host that does not respond is bounded by ConnectTimeout. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofMinutes(1);
@@ -44,8 +52,7 @@ public final class SshTransport extends Transport {
 
     private final String address;
     private final String host;
-    private final List<String> destination = new ArrayList<>();
-    private final String program;
+    private final SshLogin login;
     private volatile boolean needsPrompts;
 
     /**
@@ -65,7 +72,7 @@ public final class SshTransport extends Transport {
         }
         this.address = address;
         this.host = match.group(2) == null ? match.group(3) : match.group(2);
-        this.program = program;
+        List<String> destination = new ArrayList<>();
         if (match.group(1) != null) {
             destination.addAll(List.of("-l", match.group(1)));
         }
@@ -73,6 +80,7 @@ public final class SshTransport extends Transport {
             destination.addAll(List.of("-p", match.group(4)));
         }
         destination.addAll(List.of("--", host));
+        this.login = new SshLogin(program, destination);
     }
 
     @Override
@@ -85,11 +93,30 @@ public final class SshTransport extends Transport {
         return host;
     }
 
+    /**
+     * Returns the process that runs etcd-agentctl on the host, through {@code sudo} if that allows these arguments. It
+     * exits with the remote status, or with 255 if ssh has failed.
+     *
+     * @param withTerminal whether the remote process gets a terminal, through which it can prompt and be interrupted
+     * @throws IOException if ssh cannot be run, or the transport is closed
+     */
+    public ProcessBuilder ctlProcess(List<String> arguments, boolean withTerminal) throws IOException {
+        String command = Stream.concat(Stream.of("exec", "sh", "-c", CTL_SCRIPT, "sh"), arguments.stream())
+                .map(ShellWords::quote)
+                .collect(Collectors.joining(" "));
+        return login.session(List.of(withTerminal ? "-qt" : "-T", connectTimeout(LOGIN_TIMEOUT)), command);
+    }
+
+    /** Logs out. No connection can be opened afterward. */
+    public void close() {
+        login.close();
+    }
+
     @Override
     Connection connect(Duration timeout) throws AgentUnreachableException {
         if (!needsPrompts) {
             try {
-                return login(timeout, List.of("-o", "BatchMode=yes"));
+                return openSession(timeout, List.of("-o", "BatchMode=yes"));
             } catch (AgentUnreachableException e) {
                 if (e.reason() != Reason.SSH_REJECTED) {
                     throw e;
@@ -98,28 +125,23 @@ public final class SshTransport extends Transport {
             }
         }
         synchronized (TERMINAL) {
-            return login(timeout, List.of());
+            return openSession(timeout, List.of());
         }
     }
 
-    private Connection login(Duration timeout, List<String> options) throws AgentUnreachableException {
-        List<String> command = new ArrayList<>(List.of(
-                program,
-                "-T",
-                "-x",
-                "-a",
-                "-o",
-                "ClearAllForwardings=yes",
-                "-o",
-                "ConnectTimeout=" + Math.max(1, timeout.toSeconds())));
-        command.addAll(options);
-        command.addAll(destination);
-        command.add(REMOTE_COMMAND);
+    private static String connectTimeout(Duration timeout) {
+        return "-oConnectTimeout=" + Math.max(1, timeout.toSeconds());
+    }
+
+    private Connection openSession(Duration timeout, List<String> promptOptions) throws AgentUnreachableException {
+        List<String> options = new ArrayList<>(List.of("-T", connectTimeout(timeout)));
+        options.addAll(promptOptions);
         Process process;
         try {
-            process = new ProcessBuilder(command).start();
+            process = login.session(options, REMOTE_COMMAND).start();
         } catch (IOException e) {
-            throw new AgentUnreachableException(Reason.SSH_FAILED, address, new IOException("cannot run " + program));
+            // The root cause, which would be shown instead, does not name the program.
+            throw new AgentUnreachableException(Reason.SSH_FAILED, address, new IOException(e.getMessage()));
         }
         ErrorOutput errors = new ErrorOutput(process.getErrorStream());
         Connection connection = Connection.of(
