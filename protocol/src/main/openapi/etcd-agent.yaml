@@ -1290,6 +1290,7 @@ components:
         - lock-available
         - same-member
         - peer-connectivity
+        - no-bound-units
         - disk-space
         - no-snapshot
         - preflight
