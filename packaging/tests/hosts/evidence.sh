@@ -92,9 +92,39 @@ scenario_evidence_silent_divergence() {
         assert await 30 etcdctl_on host1 move-leader "$(member_id host3)" && assert for_each_host start_agent &&
         names_cause host2 'The data of host3 differs from that of host1, host2' && alerts_fire EtcdMemberDiverged &&
         assert exits_with 3 ctl host2 restart --dry-run && names_cause host3 'The data of host3 differs' &&
-        assert exits_with 1 ctl host3 backup now && assert output_contains differs || return 1
+        assert exits_with 1 ctl host3 backup now && assert output_contains differs &&
+        assert run_printed host3 'etcd-agentctl snapshot' && assert on_host host3 sh -c 'rm suspect-*.db' || return 1
     consent=host3 follow_advice host2 health && assert await_idle_cluster && assert hashes_are_equal &&
         assert [ "$(etcdctl_with_long_timeout host3 get --prefix --keys-only /skipped/ | grep -c skipped)" = 40 ] && collect_report
+}
+
+# Two members have skipped different writes, and cannot follow a compaction. They are no majority against the third.
+scenario_evidence_divergence_without_majority() {
+    local name number revision count=0 database
+    database=$(data_directory)/member/snap/db
+    assert make_leader host1 && assert for_each_host stop_agent || return 1
+    for name in host2 host3; do
+        count=$((count + 30))
+        assert on_host "$name" sh -c "systemctl stop etcd && cp $database /root/intact.db" || return 1
+        for number in $(seq "$count"); do etcdctl_with_long_timeout host1 put "/missed/$name/$number" v >/dev/null || return 1; done
+        skip_entries "$name" "$count" && assert on_host "$name" systemctl start etcd || return 1
+    done
+    revision=$(etcdctl_with_long_timeout host1 get /missed -w json | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
+    assert etcdctl_with_long_timeout host1 compact "$revision" && assert for_each_host start_agent || return 1
+    for name in host1 host2 host3; do
+        mentions "$name" 'data .*differs' && assert output_lacks recover && assert output_lacks 'The data of' &&
+            assert screen_matches "$name" 'host1 at revision [0-9]+, host2 at revision [0-9]+, host3 at revision [0-9]+' &&
+            run_printed_step "$name" "save the data of $name" || return 1
+    done
+    assert [ "$(on_host host1 sh -c 'etcd-agentctl db keys --file suspect-*.db /missed/' | grep -c /missed/host)" = 90 ] &&
+        assert exits_with 3 ctl host1 stop --dry-run && assert exits_with 0 ctl host1 backup now || return 1
+    # With its former database, a member applies the skipped entries. The first one completes a majority.
+    for name in host2 host3; do
+        assert on_host "$name" sh -c "systemctl stop etcd && cp /root/intact.db $database && systemctl start etcd" || return 1
+        [ "$name" = host3 ] || names_cause host1 'The data of host3 differs from that of host1, host2' || return 1
+    done
+    for name in host1 host2 host3; do assert on_host "$name" sh -c 'rm suspect-*.db' || return 1; done
+    ends_incident
 }
 
 # etcd-io/etcd#12146, patroni/patroni#1582

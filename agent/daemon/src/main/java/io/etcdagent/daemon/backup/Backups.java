@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.backup;
 
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
@@ -546,12 +547,14 @@ public final class Backups implements AutoCloseable {
         }
         if (view.localMember().filter(view::isDiverged).isPresent()) {
             throw new SnapshotException("The data of " + localNode.label()
-                    + " differs from that of the other members. Take the backup on one of their hosts.");
+                    + " differs from that of the other members. Take the backup on one of their hosts."
+                    + " To save its data anyway, run: etcd-agentctl snapshot suspect-" + localNode.member().hex() + ".db");
         }
         Backup backup;
         try {
-            // After data loss, an old backup may be the only copy of the lost writes.
-            boolean deleteExpired = loss.equals(DataLoss.NONE);
+            // After data loss or a divergence, an old backup may be the only copy of the lost writes.
+            boolean deleteExpired = loss.equals(DataLoss.NONE)
+                    && view.findings().stream().noneMatch(finding -> finding.symptom() == Symptom.DIVERGED_WITHOUT_MAJORITY);
             // An empty name selects the local member. A learner of etcd 3.4 sends no snapshot.
             String source = view.localMember()
                     .filter(Member::learner)

@@ -72,10 +72,7 @@ public final class FindingSteps {
             case DISK_HUNG ->
                 List.of(there("etcd resumes when its disk does. To see the kernel's errors", "dmesg -T | tail -50"));
             case DIVERGED -> List.of(there(NextStep.findCause().withPurpose("To see how to replace its data")));
-            case DIVERGED_WITHOUT_MAJORITY ->
-                List.of(
-                        NextStep.manual(
-                                "Bring back any member that is down, to get a majority. Otherwise, compare the keys with etcdctl get --consistency=s, and rebuild from the member that you want to keep"));
+            case DIVERGED_WITHOUT_MAJORITY -> saveAndCompare();
             case CLIENT_URL_MISMATCH, CLIENT_URL_LOOPBACK, PEER_URL_MISMATCH ->
                 List.of(there(
                         "Correct the setting, and restart etcd. To see where it is set", "etcd-agent --check-config"));
@@ -160,6 +157,19 @@ public final class FindingSteps {
             case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
                 finding.isReported() ? List.of(there("To see the fix", "etcd-agentctl health")) : List.of();
         };
+    }
+
+    /** Advises a snapshot of each member and no replacement, because any of them may have the only complete data. */
+    private List<NextStep> saveAndCompare() {
+        NextStep compare = NextStep.manual(
+                "Replace no member. Start any that is down, then compare their data; see /usr/share/doc/etcd-agent/runbook.md#a-members-data-differs");
+        Stream<NextStep> snapshots = finding.suspects(cluster).stream()
+                .map(id -> new NextStep(
+                                "To save the data of " + names(List.of(id)),
+                                "etcd-agentctl snapshot --from " + id.hex() + " suspect-" + id.hex() + ".db")
+                        .optional())
+                .sorted(Comparator.comparing(NextStep::text));
+        return Stream.concat(Stream.of(compare), snapshots).toList();
     }
 
     /** The cause is only suspected, so a member that serves is left alone until its settings have really changed. */

@@ -650,7 +650,7 @@ final class FailureCatalog {
         }
         return finding.id() == DiagnosisId.DIVERGED
                 ? entry.build(
-                        "Do not take a snapshot of a member whose data differs, or make it the leader.",
+                        "Do not rely on a snapshot of a member whose data differs as a backup, or make that member the leader.",
                         OPERATOR_DECISION)
                 : entry.build(
                         finding.symptom().isEvidence()

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.observation.cluster;
 
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
@@ -16,19 +17,22 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Finds a member whose data differs from that of the others, although it follows the same log. etcd's own corruption
  * check is off by default.
+ *
+ * <p>A member is blamed only if it differs from a majority whose members are proven equal to each other.
  *
  * <p>The revisions that every status carries raise a suspicion, and hashes decide it. A hash reads the whole database,
  * so it is requested only when the revisions contradict the last result, and on a thread of its own. A result stands
@@ -65,8 +69,19 @@ public final class DivergenceDetector implements AutoCloseable {
         }
     }
 
-    /** Members with the same data. */
-    private record Group(List<MemberId> members) {}
+    /** Members that are proven to have the same data. */
+    private record Group(List<MemberId> members) {
+        boolean isMajorityOf(ClusterView view) {
+            return members.size() >= view.members().orElseThrow().quorum();
+        }
+    }
+
+    /** What is proven about the data of two members. */
+    private enum Relation {
+        EQUAL,
+        DIFFERENT,
+        UNKNOWN
+    }
 
     /** The last comparison, and the findings of this and earlier ones. */
     private record Verdict(Optional<ClusterId> cluster, List<Group> groups, List<Finding> findings) {
@@ -114,14 +129,17 @@ public final class DivergenceDetector implements AutoCloseable {
         history.add(comparableMembers(view).stream()
                 .map(member -> member.status().orElseThrow())
                 .toList());
+        List<Finding> findings = applicableFindings(current, view);
+        // A finding ends when one of its members is removed, although the remaining ones may still differ.
+        boolean stands = findings.equals(current.findings());
         boolean contradicted = history.differences().entrySet().stream()
-                .anyMatch(pair -> pair.getValue() != current.separates(pair.getKey()));
+                .anyMatch(pair -> pair.getValue() != (stands && current.separates(pair.getKey())));
         if (contradicted && nextComparison.isExpired()) {
             history.clear();
             request.set(Optional.of(view));
             loop.wake();
         }
-        return view.withFindings(applicableFindings(current, view));
+        return view.withFindings(findings);
     }
 
     /** A replaced member has a new ID, and a rebuilt cluster too. */
@@ -147,13 +165,13 @@ public final class DivergenceDetector implements AutoCloseable {
         ClusterView view = request.getAndSet(Optional.empty()).orElse(null);
         if (view != null) {
             nextComparison = time.after(MAX_DELAY);
-            List<Finding> before = verdict.findings();
+            List<Group> before = verdict.groups();
             try {
                 compare(view);
             } catch (EtcdException e) {
                 log.info("Cannot compare the members' data: {}", e.getMessage());
             }
-            delay = verdict.findings().equals(before)
+            delay = verdict.groups().equals(before)
                     ? Collections.min(List.of(delay.multipliedBy(2), MAX_DELAY))
                     : MIN_DELAY;
             nextComparison = time.after(delay);
@@ -162,10 +180,9 @@ public final class DivergenceDetector implements AutoCloseable {
     }
 
     private void compare(ClusterView view) throws EtcdException {
-        List<MemberObservation> members = comparableMembers(view);
-        List<Group> groups = group(members);
+        List<Group> groups = group(view);
         // A difference must show twice.
-        if (groups.isEmpty() || (groups.size() > 1 && !groups.equals(group(members)))) {
+        if (groups.isEmpty() || (groups.size() > 1 && !groups.equals(group(view)))) {
             log.info("The comparison of the members' data was inconclusive");
             return;
         }
@@ -197,104 +214,117 @@ public final class DivergenceDetector implements AutoCloseable {
     }
 
     private static List<Finding> judge(List<Group> groups, ClusterView view) {
-        MemberList list = view.members().orElseThrow();
-        Group majority = groups.stream()
-                .filter(group -> list.voters().stream()
-                                .filter(voter -> group.members().contains(voter.id()))
-                                .count()
-                        >= list.quorum())
-                .findFirst()
-                .orElse(null);
-        Group reference = majority == null ? groups.get(0) : majority;
-        List<MemberId> others = groups.stream()
-                .filter(group -> !group.equals(reference))
-                .flatMap(group -> group.members().stream())
-                .toList();
-        if (majority != null || others.isEmpty()) {
-            return others.stream()
-                    .map(member -> Finding.of(Symptom.DIVERGED, member, reference.members(), 0))
+        if (groups.size() == 1) {
+            return List.of();
+        }
+        List<MemberId> compared =
+                groups.stream().flatMap(group -> group.members().stream()).toList();
+        Group majority = findMajority(groups, view).orElse(null);
+        if (majority != null) {
+            return compared.stream()
+                    .filter(member -> !majority.members().contains(member))
+                    .map(member -> Finding.of(Symptom.DIVERGED, member, majority.members(), 0))
                     .toList();
         }
-        return reference.members().stream()
-                .map(member -> Finding.of(Symptom.DIVERGED_WITHOUT_MAJORITY, member, others, 0))
-                .toList();
+        String revisions = comparableMembers(view).stream()
+                .map(member -> member.member().hostName() + " at revision "
+                        + member.status().orElseThrow().revision())
+                .sorted()
+                .collect(Collectors.joining(", "));
+        return List.of(
+                Finding.of(Symptom.DIVERGED_WITHOUT_MAJORITY, compared.get(0), compared.subList(1, compared.size()), 0)
+                        .withClues(new Finding.Clues(List.of(), List.of("Compared " + revisions), Optional.empty())));
     }
 
-    /** Groups the members by their data, or returns an empty list if it is not comparable now. */
-    private List<Group> group(List<MemberObservation> members) throws EtcdException {
-        List<KvHash> hashes = readHashes(
-                members,
-                readStatuses(members).stream()
-                        .mapToLong(MemberStatus::revision)
-                        .min()
-                        .orElse(0));
-        Map<Long, List<MemberId>> byHash = new LinkedHashMap<>();
-        for (int i = 0; i < hashes.size(); i++) {
-            byHash.computeIfAbsent(hashes.get(i).hash(), key -> new ArrayList<>())
-                    .add(members.get(i).member().id());
-        }
-        List<Group> byReads = byHash.size() > 1 ? List.of() : groupByReads(members);
-        return byReads.isEmpty() ? byHash.values().stream().map(Group::new).toList() : byReads;
+    private static Optional<Group> findMajority(List<Group> groups, ClusterView view) {
+        return groups.stream().filter(group -> group.isMajorityOf(view)).findFirst();
     }
 
     /**
-     * A linearizable read never returns a lower revision than an earlier one, whichever members serve them. That proves
-     * what hashes cannot: that a member has missed only the latest writes, or is behind what the others have compacted.
-     * It also needs no permission to hash.
+     * Groups the members by their data. Beside a majority, only the groups that provably differ from it are returned.
      *
-     * @return an empty list if no member is behind
+     * @return an empty list if neither a difference nor the equality of all members is proven
      */
-    private List<Group> groupByReads(List<MemberObservation> members) throws EtcdException {
-        Set<MemberId> behind = new TreeSet<>();
-        long highest = 0;
-        for (int round = 0; round < 2; round++) {
-            for (MemberObservation member : members) {
-                long revision = connections.get(member.endpoint().orElseThrow()).revision(CALL_TIMEOUT);
-                if (revision < highest) {
-                    behind.add(member.member().id());
+    private List<Group> group(ClusterView view) throws EtcdException {
+        // Each group is represented by its first member.
+        Map<MemberObservation, List<MemberId>> byFirst = new LinkedHashMap<>();
+        Set<Set<MemberId>> differentPairs = new HashSet<>();
+        for (MemberObservation member : comparableMembers(view)) {
+            requireUnchanged(member);
+            MemberObservation representative = member;
+            for (MemberObservation first : byFirst.keySet()) {
+                Relation relation = relate(first, member);
+                if (relation == Relation.EQUAL) {
+                    representative = first;
+                    break;
                 }
-                highest = Math.max(highest, revision);
+                if (relation == Relation.DIFFERENT) {
+                    differentPairs.add(Set.of(first.member().id(), member.member().id()));
+                }
             }
+            byFirst.computeIfAbsent(representative, key -> new ArrayList<>()).add(member.member().id());
         }
-        List<MemberId> others = members.stream()
-                .map(member -> member.member().id())
-                .filter(id -> !behind.contains(id))
+        List<Group> groups = byFirst.values().stream().map(Group::new).toList();
+        if (groups.size() > 1 && differentPairs.isEmpty()) {
+            return List.of();
+        }
+        Group majority = findMajority(groups, view).orElse(null);
+        return groups.stream()
+                .filter(group -> majority == null
+                        || group.equals(majority)
+                        || differentPairs.contains(Set.of(group.members().get(0), majority.members().get(0))))
                 .toList();
-        return behind.isEmpty() ? List.of() : List.of(new Group(others), new Group(List.copyOf(behind)));
     }
 
-    private List<MemberStatus> readStatuses(List<MemberObservation> members) throws EtcdException {
-        List<MemberStatus> statuses = new ArrayList<>();
-        for (MemberObservation member : members) {
-            MemberStatus status =
-                    connections.get(member.endpoint().orElseThrow()).status(CALL_TIMEOUT);
-            MemberStatus probed = member.status().orElseThrow();
-            if (!status.memberId().equals(probed.memberId())
-                    || !status.clusterId().equals(probed.clusterId())
-                    || status.raftTerm() != probed.raftTerm()) {
-                throw new EtcdException(
-                        EtcdException.Kind.REFUSED,
-                        "the state of " + member.member().label() + " has changed");
-            }
-            statuses.add(status);
+    /**
+     * Compares two members. A linearizable read never returns a lower revision than an earlier one, whichever members
+     * serve them. So reads can prove a difference, even in the latest writes, across a compaction, or without the
+     * permission to hash. Only hashes prove equality: two members may have missed the same number of different writes.
+     */
+    private Relation relate(MemberObservation first, MemberObservation second) throws EtcdException {
+        long before = connection(first).revision(CALL_TIMEOUT);
+        long revision = connection(second).revision(CALL_TIMEOUT);
+        if (revision < before || connection(first).revision(CALL_TIMEOUT) < revision) {
+            return Relation.DIFFERENT;
         }
-        return statuses;
-    }
-
-    /** Returns an empty list unless all hashes cover the same revisions. */
-    private List<KvHash> readHashes(List<MemberObservation> members, long revision) {
-        List<KvHash> hashes = new ArrayList<>();
         try {
-            for (MemberObservation member : members) {
-                hashes.add(connections
-                        .get(member.endpoint().orElseThrow())
-                        .hashKv(revision, member.status().orElseThrow().fullScanTimeout()));
+            KvHash firstHash = hash(first, revision);
+            KvHash secondHash = hash(second, revision);
+            if (firstHash.isComparableTo(secondHash)) {
+                return firstHash.hash() == secondHash.hash() ? Relation.EQUAL : Relation.DIFFERENT;
             }
         } catch (EtcdException e) {
             log.info("Cannot hash the members' data: {}", e.getMessage());
-            return List.of();
         }
-        return hashes.stream().allMatch(hash -> hash.isComparableTo(hashes.get(0))) ? hashes : List.of();
+        return Relation.UNKNOWN;
+    }
+
+    /** Hashes up to the revision or, if that is compacted, up to the latest. In an idle cluster, they are the same. */
+    private KvHash hash(MemberObservation member, long revision) throws EtcdException {
+        Duration timeout = member.status().orElseThrow().fullScanTimeout();
+        try {
+            return connection(member).hashKv(revision, timeout);
+        } catch (EtcdException e) {
+            if (e.kind() != EtcdException.Kind.COMPACTED) {
+                throw e;
+            }
+            return connection(member).hashKv(0, timeout);
+        }
+    }
+
+    private void requireUnchanged(MemberObservation member) throws EtcdException {
+        MemberStatus status = connection(member).status(CALL_TIMEOUT);
+        MemberStatus probed = member.status().orElseThrow();
+        if (!status.memberId().equals(probed.memberId())
+                || !status.clusterId().equals(probed.clusterId())
+                || status.raftTerm() != probed.raftTerm()) {
+            throw new EtcdException(
+                    EtcdException.Kind.REFUSED, "the state of " + member.member().label() + " has changed");
+        }
+    }
+
+    private EtcdConnection connection(MemberObservation member) {
+        return connections.get(member.endpoint().orElseThrow());
     }
 
     @Override

@@ -219,6 +219,7 @@ public record Finding(
             case "state" -> view.find(member).filter(view::isServing).isPresent() ? "unhealthy" : "down";
             case "cause" -> describeCause();
             case "named" -> clues.items().isEmpty() ? "" : "; the error concerns " + ConfigItem.describe(clues.items());
+            case "details" -> String.join(" ", clues.details());
             case "items" -> ConfigItem.describe(clues.items());
             case "caSetting" -> isAboutClientPort() ? "its ETCD_TRUSTED_CA_FILE" : "its ETCD_PEER_TRUSTED_CA_FILE";
             case "exit" -> describeExit();

@@ -16,10 +16,11 @@ public enum Symptom implements WireEnum {
 
     /** The peers are the majority, whose data is the same. */
     DIVERGED(Category.FAULT, DiagnosisId.DIVERGED, "The data of {member} differs from that of {peers}"),
+    /** Blames nobody. The member and the peers are all that were compared, and the clues have their revisions. */
     DIVERGED_WITHOUT_MAJORITY(
             Category.FAULT,
             DiagnosisId.DIVERGED,
-            "The data of {member} differs from that of {peers}, and no majority shows which is right"),
+            "The members' data differs, and no majority is proven equal. {details}"),
 
     // A member's own addresses. Its only peer is itself, and the value is the port.
     CLIENT_URL_MISMATCH(

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.observation.cluster;
 
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.params.provider.CsvSource;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -87,6 +90,90 @@ class DivergenceDetectorIT {
                             .without(voter -> !voter.equals(member))
                             .bestLeader());
         }
+    }
+
+    /** With equal counts, the followers have the same revision, but not the same data. */
+    @ParameterizedTest
+    @Tag("long")
+    @CsvSource({"10, true, false", "10, false, false", "20, true, false", "10, true, true"})
+    void apply_followersSkippedDifferentWrites_blamesNobody(int count, boolean compacted, boolean blamedBefore)
+            throws Exception {
+        try (LocalCluster cluster = LocalCluster.plain(3);
+                TestConnections connections = TestConnections.plain();
+                TestObserver observer = TestObserver.forMember(cluster.leader(), directory)) {
+            EtcdProcess complete = cluster.leader();
+            List<EtcdProcess> followers = cluster.followers();
+            EtcdConnection leader = connections.to(complete);
+            skipWrites(followers.get(0), WRITES, leader, connections);
+            skipWrites(followers.get(1), count, leader, connections);
+            long revision = leader.revision(TIMEOUT);
+            if (compacted) {
+                leader.compact(revision, TIMEOUT);
+            }
+            if (blamedBefore) {
+                // As 0.3.0 has saved it.
+                new StateFile<>(directory.resolve("divergence.json"), DivergenceDetector.Saved.class)
+                        .write(
+                                new DivergenceDetector.Saved(
+                                        leader.status(TIMEOUT).clusterId().hex(),
+                                        List.of(new MemberId(complete.id()).hex()),
+                                        followers.stream().map(member -> new MemberId(member.id()).hex()).toList()),
+                                "");
+            }
+
+            ClusterView view = awaitFinding(Symptom.DIVERGED_WITHOUT_MAJORITY, observer, connections);
+
+            assertEquals(1, view.findings().size());
+            assertTrue(view.members().orElseThrow().members().stream()
+                    .noneMatch(member -> view.isDiverged(member) || view.isHealthy(member)));
+            String message = view.findings().get(0).describe(view);
+            assertTrue(message.contains(complete.name() + " at revision " + revision), message);
+            assertTrue(message.contains(followers.get(1).name() + " at revision " + (revision - count)), message);
+        }
+    }
+
+    @Test
+    @Tag("long")
+    void apply_idleMajorityCompactedPastMember_stillBlamesIt() throws Exception {
+        try (LocalCluster cluster = LocalCluster.plain(3);
+                TestConnections connections = TestConnections.plain();
+                TestObserver observer = TestObserver.forMember(cluster.leader(), directory)) {
+            EtcdProcess follower = cluster.followers().get(0);
+            EtcdConnection leader = connections.to(cluster.leader());
+            skipWrites(follower, WRITES, leader, connections);
+            leader.compact(leader.revision(TIMEOUT), TIMEOUT);
+
+            ClusterView view = awaitFinding(Symptom.DIVERGED, observer, connections);
+
+            assertEquals(
+                    List.of(new MemberId(follower.id())),
+                    view.findings().stream().map(Finding::member).toList());
+        }
+    }
+
+    private ClusterView awaitFinding(Symptom symptom, TestObserver observer, TestConnections connections)
+            throws Exception {
+        try (DivergenceDetector detector = new DivergenceDetector(connections, directory, new SystemTime())) {
+            detector.start();
+            return Await.until(
+                    "the divergence is found",
+                    TIMEOUT,
+                    () -> detector.apply(observer.observe()),
+                    view -> view.findings().stream().anyMatch(finding -> finding.symptom() == symptom));
+        }
+    }
+
+    private static void skipWrites(EtcdProcess follower, int count, EtcdConnection leader, TestConnections connections)
+            throws Exception {
+        write(leader);
+        connections.to(follower).linearizableRead(TIMEOUT);
+        follower.stop();
+        for (int i = 0; i < count; i++) {
+            leader.commit(Transaction.begin().put("/" + follower.name() + "/" + i, "value"), TIMEOUT);
+        }
+        skipEntries(follower.dataDirectory().resolve("member/snap/db"), count);
+        follower.start();
+        Await.until("the member serves", TIMEOUT, () -> connections.to(follower).revision(TIMEOUT), found -> found > 0);
     }
 
     private static void write(EtcdConnection connection) throws EtcdException {
