@@ -271,6 +271,19 @@ scenario_observer_sees_no_logs() {
         assert as_root rm /etc/etcd-agent/hooks.d/verbose && remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd
 }
 
+# Without its closing quote, a value includes the next line. etcd quotes the URL, and the agent the paths.
+scenario_observer_sees_no_password_in_settings() {
+    local setting
+    for setting in 'ETCD_ADVERTISE_CLIENT_URLS="https://host1:2379' 'ETCD_PEER_KEY_FILE="/etc/key.pem' 'ETCD_DATA_DIR="/var/lib/etcd/other'; do
+        append_setting "$setting" host1 && append_setting "ETCDCTL_USER=\"root:$secret\"" host1 || return 1
+        output=$(as_observer sh -c 'for command in gates "health --detail" diagnose; do etcd-agentctl $command -o json; done' 2>&1)
+        assert output_lacks "$secret" && assert output_contains "${setting#*\"}" &&
+            assert exits_with 2 as_root etcd-agent --check-config && assert output_lacks "$secret" &&
+            assert exits_with 1 as_root grep -r "$secret" /var/lib/etcd-agent --include 'last-*' &&
+            assert remove_setting ETCDCTL_USER host1 && assert as_root sed -i '$d' "$(settings_file)" || return 1
+    done
+}
+
 # http_get as_root|as_observer PATH: prints the agent's raw response. The hosts have no curl.
 http_get() {
     "$1" perl -MIO::Socket::UNIX -e 'my $socket = IO::Socket::UNIX->new("/run/etcd-agent/agent.sock") or die $!;

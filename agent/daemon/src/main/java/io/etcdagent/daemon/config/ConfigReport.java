@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.protocol.ShellWords;
@@ -219,6 +220,6 @@ public record ConfigReport(
 
     private static void addRow(List<List<String>> rows, String name, Optional<? extends SourcedValue<?>> setting) {
         setting.ifPresent(value -> rows.add(
-                List.of("etcd: " + name, value.certain() ? String.valueOf(value.value()) : "unknown", value.source())));
+                List.of("etcd: " + name, value.certain() ? Redaction.redactUrls(String.valueOf(value.value())) : "unknown", value.source())));
     }
 }

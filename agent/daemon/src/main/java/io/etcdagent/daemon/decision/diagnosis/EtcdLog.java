@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.etcd.settings.EtcdOutput;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import java.util.List;
 import java.util.function.Predicate;
@@ -51,7 +51,7 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous) {
         return UNSAFE_CHARACTERS
                 .matcher(WHITESPACE
                         .matcher(STACK_TRACE_FIELD
-                                .matcher(EtcdOutput.redactSettings(line))
+                                .matcher(Redaction.redactOutput(line))
                                 .replaceFirst("}"))
                         .replaceAll(" "))
                 .replaceAll("?");

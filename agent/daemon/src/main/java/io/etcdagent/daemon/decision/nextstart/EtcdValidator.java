@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdCommand;
 import io.etcdagent.daemon.etcd.settings.EtcdOutput;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
@@ -266,11 +267,14 @@ final class EtcdValidator {
             throws IOException {
         List<String> command = new ArrayList<>();
         command.add(nextStart.program().toString());
-        command.addAll(arguments);
+        // etcd quotes fragments of an invalid value, which no pattern could find in its output.
+        arguments.forEach(argument -> command.add(Redaction.dropOverrun(argument)));
+        Map<String, String> environment = new HashMap<>(variables);
+        environment.replaceAll((name, value) -> Redaction.dropOverrun(value));
         return launcher.run(new Command(
                 command,
                 deadline.remaining(),
-                Optional.of(variables),
+                Optional.of(environment),
                 Optional.of(nextStart.settings().workingDirectory()).filter(Files::isExecutable)));
     }
 
@@ -298,7 +302,7 @@ final class EtcdValidator {
                         + ShellWords.quote(nextStart.unit()));
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
-                "etcd's configuration is invalid: " + nextStart.settings().redact(reason)
+                "etcd's configuration is invalid: " + Redaction.redactOutput(reason, nextStart.settings())
                         + (reason.endsWith(".") ? "" : "."),
                 "Correct it in " + location));
     }

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.PathLookup;
@@ -119,6 +120,7 @@ public final class HostPreflight implements Preflight {
                 peerSettings = peerSettings(nextStart);
                 findings.addAll(checkPeerUrls(nextStart, cluster));
                 findings.addAll(checkIgnoredSettings(nextStart));
+                findings.addAll(checkOverruns(nextStart.settings()));
                 findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
             }
             findings.addAll(validation);
@@ -310,6 +312,19 @@ public final class HostPreflight implements Preflight {
         return urls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 
+    /** Rejects a path that has run into other settings. The agent knows only its beginning, and must put no data there. */
+    private static List<PreflightFinding> checkOverruns(EtcdSettings settings) {
+        return settings.names().stream()
+                .filter(name -> EtcdSettings.isPath(name) && EtcdSettings.isPrintable(name))
+                .flatMap(name -> settings.get(name).stream())
+                .filter(setting -> Redaction.hadOverrun(setting.value()))
+                .map(setting -> new PreflightFinding(
+                        Kind.SETTINGS_REJECTED,
+                        "The value of " + setting.source() + " includes the text that follows it.",
+                        "Add its closing quote"))
+                .toList();
+    }
+
     /** etcd ignores flags and variables if it has a config file (etcdmain/config.go). */
     private static List<PreflightFinding> checkIgnoredSettings(NextStart nextStart) {
         if (nextStart.configFile().isEmpty()) {
@@ -397,7 +412,7 @@ public final class HostPreflight implements Preflight {
                 }
             }
         } catch (IOException e) {
-            findings.add(notChecked(nextStart.settings().redact(String.valueOf(e.getMessage()))));
+            findings.add(notChecked(Redaction.redactOutput(String.valueOf(e.getMessage()), nextStart.settings())));
         }
         return findings;
     }

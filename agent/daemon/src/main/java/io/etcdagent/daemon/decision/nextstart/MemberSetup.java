@@ -3,6 +3,7 @@ package io.etcdagent.daemon.decision.nextstart;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.Sha256;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
@@ -22,7 +23,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -36,15 +36,8 @@ import org.jspecify.annotations.Nullable;
 @Json
 public record MemberSetup(String salt, String etcdVersion, Map<String, Part> parts) {
 
-    private static final int MAX_VALUE_LENGTH = 200;
     private static final long MAX_HASHED_BYTES = 1 << 20;
     private static final int DIGEST_BYTES = 8;
-
-    /** After a missing quote, a value includes the following lines of its file. */
-    private static final Pattern FOLLOWING_TEXT = Pattern.compile("[\\s\\p{C}].*", Pattern.DOTALL);
-
-    /** The password in a URL. */
-    private static final Pattern USER_INFO = Pattern.compile("(?<=://).*@");
 
     /**
      * One setting, variable or file.
@@ -117,7 +110,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         boolean printable = EtcdSettings.isPrintable(name);
         ConfigItem item = ConfigItem.setting(name);
         add(item.key(), item, setting.source(), printable ? quote(setting.value()) : "", setting.value());
-        if (printable && EtcdSettings.isPath(name) && setting.value().lines().count() == 1) {
+        if (printable && EtcdSettings.isPath(name)) {
             ConfigItem file = ConfigItem.fileOf(name);
             Path path = settings.path(name).orElseThrow().value();
             // Whether there is data is a question of its own.
@@ -128,9 +121,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     }
 
     private static String quote(String value) {
-        String text =
-                USER_INFO.matcher(FOLLOWING_TEXT.matcher(value).replaceAll("…")).replaceAll("***@");
-        return '"' + (text.length() > MAX_VALUE_LENGTH ? text.substring(0, MAX_VALUE_LENGTH) + "…" : text) + '"';
+        return '"' + Redaction.redactValue(value) + '"';
     }
 
     private void add(String name, ConfigItem item, String origin, String state, String value) {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.protocol.NextStep;
 import java.util.List;
 
@@ -10,6 +11,10 @@ import java.util.List;
  * @param nextSteps how to fix it
  */
 public record PreflightFinding(Kind kind, String message, List<NextStep> nextSteps) {
+
+    public PreflightFinding {
+        message = Redaction.redactUrls(message);
+    }
 
     /** Creates a finding that must be fixed manually. The remedy has no final period. */
     public PreflightFinding(Kind kind, String message, String remedy) {

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.etcd.settings;
 
 import java.util.List;
 import java.util.Optional;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
@@ -19,17 +18,7 @@ public final class EtcdOutput {
     private static final Pattern READY = Pattern.compile("[\\d-]+ [\\d:.]+ I \\| embed: ready to serve client requests"
             + "|\\{(?:\"\\w+\":\"[^\"]*\",)*+\"msg\":\"ready to serve client requests\"}");
 
-    /** Matches the lines in which etcd logs its environment or its arguments, up to the first value. */
-    private static final Pattern SETTING_PREFIX = Pattern.compile(
-            "recognized (?:and used )?environment variable.{1,30}?ETCD_[^=\"]*\"?|\"msg\":\"Running: \"|\\sRunning: ");
-
     private EtcdOutput() {}
-
-    /** Removes the values from a log line that lists etcd's settings. etcd also logs unrecognized variables. */
-    public static String redactSettings(String line) {
-        Matcher matcher = SETTING_PREFIX.matcher(line);
-        return matcher.find() ? line.substring(0, matcher.end()) + " (value omitted)" : line;
-    }
 
     /**
      * Returns whether the line is etcd's "ready to serve client requests" message. etcd logs it after publishing its
@@ -47,7 +36,7 @@ public final class EtcdOutput {
                 .filter(line -> line.startsWith("panic: "))
                 .findFirst()
                 .or(() -> (usage > 0 ? lines.subList(0, usage) : lines).stream().reduce((first, second) -> second))
-                .map(EtcdOutput::redactSettings)
+                .map(Redaction::redactOutput)
                 .map(EtcdOutput::stripLogFormat)
                 .map(reason -> reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
                         .replaceAll("\\p{C}", "?"));

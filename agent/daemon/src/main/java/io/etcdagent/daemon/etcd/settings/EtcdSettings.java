@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * etcd's settings by flag name, each with its source. An empty value is treated as unset, so etcd's default applies.
+ * A value that may appear in messages has no overrun; see {@link Redaction}.
  */
 public final class EtcdSettings {
 
@@ -73,7 +74,10 @@ public final class EtcdSettings {
             boolean wrapped,
             @Nullable String unknownSource,
             boolean fromLastRun) {
-        this.values = Collections.unmodifiableMap(values);
+        Map<String, SourcedValue<String>> redacted = new LinkedHashMap<>(values);
+        redacted.replaceAll(
+                (name, setting) -> isPrintable(name) || isPath(name) ? setting.map(Redaction::dropOverrun) : setting);
+        this.values = Collections.unmodifiableMap(redacted);
         this.workingDirectory = workingDirectory;
         this.wrapped = wrapped;
         this.unknownSource = unknownSource;
@@ -259,18 +263,6 @@ public final class EtcdSettings {
                         || host.equals(UrlHost.of(listen))
                         || (!host.matches("[\\d.]+")
                                 && isLoopbackOrWildcard(List.of(url)) == isLoopbackOrWildcard(List.of(listen))));
-    }
-
-    /** Masks all potentially secret setting values in the text. */
-    public String redact(String text) {
-        String result = text;
-        for (String name : names()) {
-            if (isSet(name) && !isPrintable(name)) {
-                String value = get(name).orElseThrow().value();
-                result = result.replaceAll("(?<!\\w)" + Pattern.quote(value) + "(?!\\w)", "***");
-            }
-        }
-        return result;
     }
 
     private SourcedValue<String> defaultValue(String value) {

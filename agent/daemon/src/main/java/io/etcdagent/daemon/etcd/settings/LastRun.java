@@ -84,7 +84,7 @@ public record LastRun(String program, List<String> files, Map<String, String> va
                 .forEach(name -> current.put(
                         EtcdSettings.variable(name),
                         settings.get(name).orElseThrow().value()));
-        ETCDCTL_VARIABLES.forEach(name -> command.variable(name).ifPresent(value -> current.put(name, value.value())));
+        ETCDCTL_VARIABLES.forEach(name -> command.variable(name).ifPresent(value -> current.put(name, Redaction.dropOverrun(value.value()))));
         return new LastRun(
                 program,
                 files,
@@ -92,6 +92,7 @@ public record LastRun(String program, List<String> files, Map<String, String> va
                 overriddenAssignments.stream()
                         .filter(assignment -> assignment.startsWith("ETCD_")
                                 && isRemembered(EtcdSettings.flag(assignment.substring(0, assignment.indexOf('=')))))
+                        .map(Redaction::dropOverrun)
                         .toList());
     }
 

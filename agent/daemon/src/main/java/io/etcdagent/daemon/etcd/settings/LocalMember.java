@@ -160,7 +160,7 @@ public record LocalMember(
     }
 
     private static Optional<SourcedValue<Path>> file(EtcdSettings settings, Optional<SourcedValue<String>> variable) {
-        return variable.map(setting -> setting.map(settings.workingDirectory()::resolve));
+        return variable.map(setting -> setting.map(Redaction::dropOverrun).map(settings.workingDirectory()::resolve));
     }
 
     /** Returns the WAL directory if it is set explicitly. */

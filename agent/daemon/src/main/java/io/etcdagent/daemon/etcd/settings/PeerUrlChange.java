@@ -65,7 +65,7 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
     /** Returns a sentence with both sets of URLs and the source of the setting. */
     public String describe() {
         return "The member list has the peer URL " + join(member.peerUrls()) + " for " + member.label() + ", but "
-                + configuredUrls.source() + " is " + join(configuredUrls.value()) + ".";
+                + configuredUrls.source() + " is " + Redaction.redactUrls(join(configuredUrls.value())) + ".";
     }
 
     public String joinConfiguredUrls() {

@@ -251,6 +251,50 @@ final class HostPreflightIT {
         assertMessageContains("'***' is not a valid flag");
     }
 
+    @ParameterizedTest
+    @CsvSource({
+        "ETCD_ADVERTISE_CLIENT_URLS, http://127.0.0.1:2379",
+        "ETCD_LISTEN_PEER_URLS, http://127.0.0.1:2380",
+        "ETCD_AUTO_COMPACTION_RETENTION, 1",
+        "ETCD_BACKEND_BATCH_LIMIT, 5",
+        "ETCD_DATA_DIR, /var/lib/etcd",
+        "ETCD_PEER_CERT_FILE, /etc/peer.pem",
+        "ETCD_CONFIG_FILE, /etc/etcd.yml",
+        "DAEMON_ARGS, --max-wals=5"
+    })
+    void check_closingQuoteIsMissing_rejectsWithoutFollowingLines(String variable, String value) throws IOException {
+        variables.put(variable, '"' + value + "\nETCDCTL_USER=\"root:hunter2,hunter3\"");
+        command = ETCD + " $DAEMON_ARGS";
+
+        PreflightReport report = check(view);
+
+        assertTrue(report.has(SETTINGS_REJECTED), report::toString);
+        assertFalse(report.toString().contains("hunter"), report::toString);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "ETCD_ADVERTISE_CLIENT_URLS, http://root:hunter2@host",
+        "ETCD_INITIAL_ADVERTISE_PEER_URLS, http://root:hunter2@192.0.2.1:1",
+        "ETCD_BACKEND_BATCH_LIMIT, hunter\"2"
+    })
+    void check_invalidValueWithSecret_masksIt(String variable, String value) throws IOException {
+        variables.put(variable, value);
+
+        String findings = check(view).findings().toString();
+
+        assertTrue(findings.contains("***") && !findings.contains("hunter"), findings);
+    }
+
+    @Test
+    void check_listAndArgumentsOnSeveralLines_passes() throws IOException {
+        variables.put("ETCD_ADVERTISE_CLIENT_URLS", "\"http://127.0.0.1:1,\n  http://127.0.0.1:2\"");
+        variables.put("DAEMON_ARGS", "\"--max-wals=5\n  --max-snapshots=5\"");
+        command = ETCD + " $DAEMON_ARGS";
+
+        assertFindings();
+    }
+
     @Test
     void check_systemctlFails_checksDataAtLastKnownPath() throws IOException {
         Path link = Files.createSymbolicLink(directory.resolve("link"), member.dataDirectory());
