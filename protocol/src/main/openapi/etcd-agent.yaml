@@ -1266,6 +1266,7 @@ components:
           description: The commands that help to resolve the failure, most useful first.
           items: { $ref: "#/components/schemas/NextStep" }
         overridden: { type: boolean, description: Whether the gate failed but was overridden. }
+        skipped: { type: boolean, description: "True if the gate passed although all or part of its check was not possible. Otherwise absent." }
         retryWith: { $ref: "#/components/schemas/RetryOption", description: "Absent if no option bypasses the gate, or if bypassing it is not advisable." }
         causedBy: { type: string, description: "The name of the gate whose failure explains this one. If that gate failed too, a client can omit this one." }
         loss:

@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param causedBy the name of another failed gate that fully explains this failure, or null
  * @param loss the members whose data is given up, which the request must name in {@code acceptLoss}, or null if there
  *     are none
+ * @param skipped true if the gate passed although all or part of its check was not possible, and otherwise null
  */
 @Json
 public record GateView(
@@ -31,7 +32,14 @@ public record GateView(
         boolean overridden,
         @Nullable RetryOption retryWith,
         @Nullable String causedBy,
-        @Nullable List<String> loss) {
+        @Nullable List<String> loss,
+        @Nullable Boolean skipped) {
+    /** Creates the result of a check that was not skipped. */
+    public GateView(String name, boolean hard, boolean passed, String evidence, @Nullable String remedy, List<NextStep> next,
+            boolean overridden, @Nullable RetryOption retryWith, @Nullable String causedBy, @Nullable List<String> loss) {
+        this(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, null);
+    }
+
 
     /** Creates a result without next steps, a retry option or a cause. */
     public GateView(
@@ -50,30 +58,38 @@ public record GateView(
     }
 
     public GateView withRemedy(String advice) {
-        return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy, loss);
+        return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy, loss, skipped);
     }
 
     public GateView withNext(List<NextStep> steps) {
-        return new GateView(name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy, loss);
+        return new GateView(name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy, loss, skipped);
     }
 
     public GateView withCause(GateId cause) {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName(), loss);
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName(), loss, skipped);
     }
 
     public GateView withoutCause() {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, null, loss);
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, null, loss, skipped);
+    }
+
+    public GateView withSkipped(boolean value) {
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, value ? true : null);
+    }
+
+    public boolean wasSkipped() {
+        return Boolean.TRUE.equals(skipped);
     }
 
     public GateView withLoss(List<String> members) {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, members);
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, members, skipped);
     }
 
     /** Returns the result for a request that can override only the named gates. Any other failure is hard for it. */
     public GateView overridableOnlyIfIn(Collection<String> names) {
         return passed || names.contains(name)
                 ? this
-                : new GateView(name, true, false, evidence, remedy, next, false, retryWith, causedBy, loss);
+                : new GateView(name, true, false, evidence, remedy, next, false, retryWith, causedBy, loss, skipped);
     }
 
     public boolean is(GateId id) {

@@ -194,7 +194,7 @@ final class HealthScreen {
     private void addChecks() {
         List<CheckView> checks = report.checks().stream()
                 .filter(check -> detail || check.state() == CheckState.WARNING)
-                .filter(check -> detail || !(check.id().equals(CheckView.PREFLIGHT) && has(ReasonKind.DIAGNOSIS)))
+                .filter(check -> detail || isSkippedPreflight(check) || !(check.id().equals(CheckView.PREFLIGHT) && has(ReasonKind.DIAGNOSIS)))
                 .toList();
         if (checks.isEmpty()) {
             lines.addAll(detail ? List.of("", "No checks are enabled.") : List.of());
@@ -202,10 +202,7 @@ final class HealthScreen {
         }
         lines.add("");
         if (!detail) {
-            checks.forEach(check -> add(
-                    "",
-                    Color.YELLOW.apply("Warning") + " (" + check.id() + "): " + check.message()
-                            + prefixed(" ", check.remedy())));
+            checks.forEach(this::addWarning);
             return;
         }
         Table table = new Table();
@@ -223,6 +220,23 @@ final class HealthScreen {
             table.addRow("", "", Color.FAINT.apply(prefix + check.rationale()));
         }
         lines.addAll(NoticeLayout.indent(table.lines()));
+    }
+
+    private void addWarning(CheckView check) {
+        String text = Color.YELLOW.apply("Warning") + " (" + check.id() + "): " + check.message();
+        if (isSkippedPreflight(check)) {
+            add("", text);
+            // Not wrapped, so that its command can be pasted.
+            lines.add(prefixed("    ", check.remedy()));
+        } else {
+            add("", text + prefixed(" ", check.remedy()));
+        }
+    }
+
+    /** Returns whether a warning is that of a preflight which could not read the settings, and so counts no blockers. */
+    private static boolean isSkippedPreflight(CheckView warning) {
+        Double blockers = warning.value();
+        return warning.id().equals(CheckView.PREFLIGHT) && blockers != null && blockers == 0;
     }
 
     private static String formatUnit(UnitView unit) {

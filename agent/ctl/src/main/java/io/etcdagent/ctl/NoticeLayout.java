@@ -75,7 +75,7 @@ final class NoticeLayout {
             String status = showStatus ? formatStatus(gate) + ' ' : "";
             table.addRow(status + Color.BOLD.apply(gate.name()), gate.evidence() + formatOverrideNote(gate));
             String remedy = gate.remedy();
-            if (remedy != null && !gate.passed()) {
+            if (remedy != null && (!gate.passed() || gate.wasSkipped())) {
                 table.addRow("", remedy);
             }
             if (gate.loss() != null) {
@@ -86,8 +86,8 @@ final class NoticeLayout {
     }
 
     private static String formatStatus(GateView gate) {
-        // The agent reports an overridden gate as passed.
-        if (gate.overridden()) {
+        // The agent reports these gates as passed.
+        if (gate.overridden() || gate.wasSkipped()) {
             return Color.YELLOW.apply("SKIP");
         }
         return gate.passed() ? Color.GREEN.apply("ok  ") : Color.RED.apply("FAIL");

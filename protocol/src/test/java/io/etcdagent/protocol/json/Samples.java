@@ -94,7 +94,7 @@ final class Samples {
         }
         return switch (rawType.getSimpleName()) {
             case "String" -> full ? TEXT : "";
-            case "boolean" -> full;
+            case "boolean", "Boolean" -> full;
             case "int" -> full ? Integer.MAX_VALUE : 0;
             case "long", "Long" -> full ? Long.MAX_VALUE : 0L;
             case "Double" -> 2.5;

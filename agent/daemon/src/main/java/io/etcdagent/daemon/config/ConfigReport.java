@@ -97,7 +97,12 @@ public record ConfigReport(
 
     /** Returns a copy with the preflight findings added. */
     public ConfigReport withPreflight(PreflightReport preflight) {
-        return withProblems(preflight.findings().stream()
+        // A warning is not shown twice if the preflight quotes it.
+        List<ConfigProblem> others = problems.stream()
+                .filter(problem -> problem.blocking()
+                        || preflight.findings().stream().noneMatch(finding -> finding.message().startsWith(problem.message())))
+                .toList();
+        return new ConfigReport(values, errors, config, discoveryResult, others).withProblems(preflight.findings().stream()
                 .map(finding -> new ConfigProblem(finding.blocksRestart(), finding.message(), finding.remedy()))
                 .toList());
     }

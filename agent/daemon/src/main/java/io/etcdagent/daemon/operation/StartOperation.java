@@ -55,7 +55,7 @@ public final class StartOperation extends Operation {
         Examination examination = Examination.of(services.advisor().assess(observation));
         GateView gate = PreflightGate.checkStart(lifecycle.starter().judge(Optional.of(examination)));
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
-        return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;
+        return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.").withSkipped(true) : gate;
     }
 
     private boolean isUnitActive() {

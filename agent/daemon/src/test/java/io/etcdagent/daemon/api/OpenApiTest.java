@@ -174,7 +174,7 @@ class OpenApiTest {
         }
         return switch (type.getTypeName()) {
             case "java.lang.String" -> "string";
-            case "boolean" -> "boolean";
+            case "boolean", "java.lang.Boolean" -> "boolean";
             case "int" -> "integer int32";
             case "long", "java.lang.Long" -> "integer int64";
             case "java.lang.Double" -> "number double";

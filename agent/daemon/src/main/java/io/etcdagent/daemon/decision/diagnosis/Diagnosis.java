@@ -231,7 +231,11 @@ final class Diagnosis {
                 summary,
                 List.copyOf(findings),
                 evidence.log().tail(),
-                List.copyOf(evidence.skippedChecks()),
+                Stream.concat(
+                                evidence.skippedChecks().stream(),
+                                evidence.context().preflight().unreadableSettings().stream()
+                                        .map(finding -> finding.message() + " " + finding.remedy()))
+                        .toList(),
                 evidence.observation().observedAt().toString(),
                 plan.action(),
                 plan.steps());

@@ -29,7 +29,7 @@ public final class PreflightGate {
     /** Checks a start. Only an unsafe start is refused. Any other startup failure is reported by etcd itself. */
     public static GateView checkStart(StartVerdict verdict) {
         return verdict.safe()
-                ? GateView.pass(GateId.PREFLIGHT, verdict.evidence())
+                ? GateView.pass(GateId.PREFLIGHT, verdict.evidence()).withSkipped(verdict.partial())
                 : fail(verdict.evidence(), verdict.nextSteps()).toView(GateId.PREFLIGHT, true, Set.of());
     }
 
@@ -62,7 +62,8 @@ public final class PreflightGate {
     private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers, Set<GateId> overrides) {
         String evidence = report.summary(blockers);
         if (blockers.isEmpty()) {
-            return GateView.pass(GateId.PREFLIGHT, evidence);
+            GateView gate = GateView.pass(GateId.PREFLIGHT, evidence).withSkipped(report.isPartial());
+            return report.unreadableSettings().map(finding -> gate.withRemedy(finding.remedy())).orElse(gate);
         }
         List<NextStep> steps = blockers.stream()
                 .flatMap(finding -> finding.nextSteps().stream())

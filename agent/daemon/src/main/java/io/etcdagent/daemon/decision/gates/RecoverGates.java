@@ -311,7 +311,8 @@ public final class RecoverGates {
             return fail("The agent cannot run etcd: " + untrusted.reason() + ".", ProcessLauncher.REMEDY + ".");
         }
         if (support instanceof JoinSupport.Unknown unknown) {
-            return fail("Cannot determine etcd's settings. " + unknown.reason() + ".", CHECK_CONFIG);
+            // No final period, because the reason may end with a command.
+            return fail("Cannot determine etcd's settings. " + unknown.reason(), CHECK_CONFIG);
         }
         return fail(
                 "etcd's name, peer URLs or data directories have changed since the agent started.",

@@ -131,8 +131,7 @@ public final class ChangeTracker {
             return;
         }
         NextStart nextStart = reader.read();
-        if (!nextStart.unreadableFiles().isEmpty()
-                && nextStart.runningSettings().isEmpty()) {
+        if (!nextStart.unreadableFiles().isEmpty()) {
             // What cannot be read would seem to have been removed.
             return;
         }

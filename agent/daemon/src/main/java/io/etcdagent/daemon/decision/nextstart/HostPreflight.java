@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import java.util.Objects;
 import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
@@ -213,11 +214,24 @@ public final class HostPreflight implements Preflight {
         for (ConfigProblem error : nextStart.errors()) {
             findings.add(
                     errorsAreCertain
-                            ? new PreflightFinding(Kind.SETTINGS_REJECTED, error.message() + ".", remedy)
+                            ? new PreflightFinding(Kind.SETTINGS_REJECTED, error.message() + ".", Objects.requireNonNullElse(error.remedy(), remedy))
                             : notChecked(error.message()));
         }
-        nextStart.unreadableFiles().forEach(problem -> findings.add(notChecked(problem.message())));
+        Optional<Path> hiddenFile = environmentFiles.stream().filter(this::isHidden).findFirst();
+        for (ConfigProblem problem : nextStart.unreadableFiles()) {
+            // A file that only the next start will write is not blocking, and needs no remedy.
+            findings.add(problem.blocking() ? unreadable(problem, hiddenFile) : notChecked(problem.message()));
+        }
         return findings;
+    }
+
+    private static PreflightFinding unreadable(ConfigProblem problem, Optional<Path> hiddenFile) {
+        return new PreflightFinding(
+                Kind.SETTINGS_UNREADABLE,
+                problem.message() + ". They are not checked before a restart, and this member's data cannot be replaced.",
+                hiddenFile
+                        .map(file -> "The agent's sandbox hides " + file + ". Move it to /etc, and update the unit")
+                        .orElse(Objects.requireNonNullElse(problem.remedy(), "Correct the file")));
     }
 
     /** etcd cannot validate the flags of a pod, because its binary is in the image. */

@@ -62,6 +62,8 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         IGNORED_SETTINGS(Severity.WARNING),
         /** The host command cannot stand in for the unit's etcd. Blocks only the operations that replace data. */
         HOST_COMMAND_UNUSABLE(Severity.WARNING),
+        /** Like {@link #NOT_CHECKED}, but it lasts until an operator acts, and no data can be replaced until then. */
+        SETTINGS_UNREADABLE(Severity.NOTE),
         NOT_CHECKED(Severity.NOTE);
 
         private final Severity severity;

@@ -104,9 +104,9 @@ public final class PreflightMonitor implements AutoCloseable {
         preflightCheck = view;
         requests.forEach(Time.Signal::raise);
         return switch (view.state()) {
-            case OK -> CHECK_INTERVAL;
+            case OK, UNKNOWN -> CHECK_INTERVAL;
             case CRITICAL -> CRITICAL_CHECK_INTERVAL;
-            case WARNING, UNKNOWN -> WARNING_CHECK_INTERVAL;
+            case WARNING -> WARNING_CHECK_INTERVAL;
         };
     }
 
@@ -184,15 +184,19 @@ public final class PreflightMonitor implements AutoCloseable {
                         .anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA
                                 || finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED);
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
+        List<PreflightFinding> problems = blockers.isEmpty() ? report.unreadableSettings().stream().toList() : blockers;
+        if (problems.isEmpty()) {
+            state = report.isPartial() ? CheckState.UNKNOWN : CheckState.OK;
+        }
         return new CheckView(
                 PreflightReport.CHECK_ID,
-                blockers.isEmpty() ? CheckState.OK : state,
-                report.summary(blockers),
+                state,
+                report.summary(problems),
                 (double) blockers.size(),
                 null,
                 "count",
                 "etcd reloads its settings, binary and data at every start, including after a crash or a reboot.",
-                blockers.isEmpty() ? null : PreflightReport.remedies(blockers));
+                problems.isEmpty() ? null : PreflightReport.remedies(problems));
     }
 
     @Override

@@ -45,6 +45,7 @@ public final class StartSafety {
         }
         return new StartVerdict(
                 hazards.isEmpty(),
+                preflight.isPartial(),
                 preflight.summary(hazards),
                 hazards.stream()
                         .flatMap(hazard -> hazard.nextSteps().stream())

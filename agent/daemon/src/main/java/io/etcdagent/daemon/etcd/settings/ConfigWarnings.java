@@ -66,7 +66,8 @@ public final class ConfigWarnings {
                     "Restart the agent once etcd is running, or set ETCD_AGENT_ENDPOINT and the TLS files in"
                             + " /etc/default/etcd-agent"));
         }
-        List<String> changes = runningSettings.isPresent() && nextCommand.isEtcd()
+        // The settings in an unread file would seem to have been removed.
+        List<String> changes = runningSettings.isPresent() && nextCommand.isEtcd() && nextSettings.isCertain()
                 ? describeChanges(runningSettings.get(), nextSettings)
                 : List.of();
         if (!changes.isEmpty()) {

@@ -271,10 +271,13 @@ public final class EtcdDiscovery {
     }
 
     static ConfigProblem unreadable(String owner, Path file, IOException e) {
-        String reason = e instanceof AccessDeniedException
-                ? ReadAccess.describeDenial(file)
-                : e instanceof NoSuchFileException ? "no such file" : String.valueOf(e.getMessage());
-        return ConfigProblem.blocking("Cannot read the settings of " + owner + " from " + file + ": " + reason);
+        // etcd-agent-adapt shows the lines of --check-config that have these words.
+        String prefix = "Cannot read the settings of " + owner + " from " + file + ": ";
+        if (e instanceof AccessDeniedException) {
+            ReadAccess.Denial denial = ReadAccess.explainDenial(file);
+            return ConfigProblem.blocking(prefix + denial.reason(), denial.remedy());
+        }
+        return ConfigProblem.blocking(prefix + (e instanceof NoSuchFileException ? "no such file" : e.getMessage()));
     }
 
     /** Returns the command and environment of the running process if it is visible. */

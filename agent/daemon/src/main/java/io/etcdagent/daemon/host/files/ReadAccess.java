@@ -12,36 +12,73 @@ import java.nio.file.attribute.PosixFilePermissions;
 public final class ReadAccess {
 
     private static final int GROUP_OR_WORLD_WRITABLE = 0022;
-    private static final String GRANT = "To grant access, install the acl package and run: setfacl -m u:";
+
+    /**
+     * A permission error. Neither part has a final period.
+     *
+     * @param remedy ends with a command
+     */
+    public record Denial(String reason, String remedy) {
+        String describe() {
+            return reason + ". " + remedy;
+        }
+    }
 
     private ReadAccess() {}
 
-    /**
-     * Describes a permission error, including the file's owner and the commands that grant access. If a parent
-     * directory is not searchable, describes that directory instead.
-     */
+    /** Returns the result of {@link #explainDenial(Path)} on one line. */
     public static String describeDenial(Path file) {
-        return describeDenial(file, System.getProperty("user.name", "?"));
+        return explainDenial(file).describe();
     }
 
-    static String describeDenial(Path file, String user) {
+    /**
+     * Explains a permission error, with the file's owner and the command that grants access. If a parent directory is
+     * not searchable, describes that directory instead.
+     */
+    public static Denial explainDenial(Path file) {
+        String user = System.getProperty("user.name", "?");
+        // An ACL is preferred, because an upgrade of etcd's package may reset the group.
+        return explainDenial(file, user, !Files.exists(Path.of("/usr/bin/setfacl")) && hasGroup(Path.of("/proc/self"), user));
+    }
+
+    /**
+     * Explains a permission error of the given user.
+     *
+     * @param useGroup whether to grant access through the user's own group, where that takes it from nobody
+     */
+    static Denial explainDenial(Path file, String user, boolean useGroup) {
+        String denied = "permission denied for user " + user;
         Path absolute = file.toAbsolutePath();
+        String reason = denied + " (" + describeOwnership(absolute) + ")";
         Path directory = Path.of("/");
         for (Path name : absolute) {
             if (!isControlledByRoot(directory) || Files.isSymbolicLink(directory.resolve(name))) {
                 // A command that root runs on this path could be redirected to any other file.
-                return "permission denied for user " + user + " (" + describeOwnership(absolute)
-                        + "). Check where the path leads before you grant access: namei -l "
-                        + ShellWords.quote(absolute);
+                return new Denial(reason, "Check where the path leads before you grant access: namei -l " + ShellWords.quote(absolute));
             }
             if (!Files.isExecutable(directory)) {
-                return "permission denied for user " + user + " on directory " + directory + " ("
-                        + describeOwnership(directory) + "). " + GRANT + user + ":x " + ShellWords.quote(directory);
+                return new Denial(
+                        denied + " on directory " + directory + " (" + describeOwnership(directory) + ")",
+                        grant(directory, "x", user, useGroup));
             }
             directory = directory.resolve(name);
         }
-        return "permission denied for user " + user + " (" + describeOwnership(absolute) + "). " + GRANT + user + ":r "
-                + ShellWords.quote(absolute);
+        return new Denial(reason, grant(absolute, Files.isDirectory(absolute) ? "rx" : "r", user, useGroup));
+    }
+
+    private static String grant(Path path, String permissions, String user, boolean useGroup) {
+        String quoted = ShellWords.quote(path);
+        return useGroup && path.normalize().startsWith("/etc") && isControlledByRoot(path) && hasGroup(path, "root")
+                ? "To grant access: chgrp " + user + " " + quoted + " && chmod g+" + permissions + " " + quoted
+                : "To grant access, install the acl package and run: setfacl -m u:" + user + ":" + permissions + " " + quoted;
+    }
+
+    private static boolean hasGroup(Path path, String group) {
+        try {
+            return Files.readAttributes(path, PosixFileAttributes.class).group().getName().equals(group);
+        } catch (IOException e) {
+            return false;
+        }
     }
 
     private static boolean isControlledByRoot(Path directory) {

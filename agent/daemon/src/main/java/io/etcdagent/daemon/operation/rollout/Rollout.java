@@ -402,7 +402,8 @@ public record Rollout(
     static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, OperationView operation, String now) {
         Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
-        List<GateView> gates = restrictOverrides(operation.gates());
+        // An agent of 0.3.0 rejects a stored rollout that has the field "skipped".
+        List<GateView> gates = restrictOverrides(operation.gates()).stream().filter(gate -> !gate.wasSkipped()).toList();
         return withState(member, state, new Progress(operation.phase(), notice, gates, operation.dbSize()), now);
     }
 

@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.gates;
 
+import java.util.List;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.json.Messages;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
@@ -15,6 +19,21 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 final class PreflightGateTest {
+    @ParameterizedTest
+    @CsvSource({"NOT_CHECKED, true", "SETTINGS_UNREADABLE, true", "HOST_COMMAND_UNUSABLE, true", "IGNORED_SETTINGS, false"})
+    void check_partialPreflight_passesAsSkipped(Kind kind, boolean skipped) {
+        PreflightReport report = new PreflightReport(List.of(new PreflightFinding(kind, "Problem.", "Remedy")));
+
+        for (GateView gate : List.of(
+                PreflightGate.checkRestart(report, Set.of()),
+                PreflightGate.checkStart(StartSafety.judge(report, Optional.empty())))) {
+            assertTrue(gate.passed());
+            assertEquals(skipped, gate.wasSkipped());
+            // Other gates are stored in etcd, where an older agent must find no new field.
+            assertEquals(skipped, Messages.toJson(gate).contains("skipped"));
+        }
+    }
+
 
     @ParameterizedTest
     @CsvSource({

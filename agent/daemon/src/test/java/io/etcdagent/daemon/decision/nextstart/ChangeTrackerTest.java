@@ -49,6 +49,8 @@ final class ChangeTrackerTest {
     private boolean inMaintenance;
     private Optional<NextStart.Pod> pod = Optional.empty();
     private List<ConfigProblem> errors = List.of();
+    private List<ConfigProblem> unreadableFiles = List.of();
+    private Optional<EtcdSettings> runningSettings = Optional.empty();
 
     @BeforeEach
     void seeMemberWork() throws IOException {
@@ -89,12 +91,12 @@ final class ChangeTrackerTest {
                 command,
                 EtcdSettings.of(command, directory),
                 Optional.empty(),
-                Optional.empty(),
+                runningSettings,
                 new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty(), pod),
                 Optional.empty(),
                 false,
                 errors,
-                List.of());
+                unreadableFiles);
     }
 
     private List<String> check(ClusterView view, ActiveState state) {
@@ -184,6 +186,15 @@ final class ChangeTrackerTest {
         passProbation();
 
         assertEquals("good", Files.readString(lastGood));
+    }
+
+    @Test
+    void check_unreadFileBesideRunningEtcd_isNoChange() {
+        runningSettings = Optional.of(nextStart().settings());
+        variables.clear();
+        unreadableFiles = List.of(ConfigProblem.blocking("permission denied"));
+
+        assertEquals(List.of(), check(DOWN, ActiveState.ACTIVE));
     }
 
     @Test

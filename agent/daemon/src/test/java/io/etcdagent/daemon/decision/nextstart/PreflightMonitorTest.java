@@ -16,7 +16,10 @@ final class PreflightMonitorTest {
         "NO_DATA, false, WARNING",
         "FORCE_NEW_CLUSTER, true, WARNING",
         "SETTINGS_REJECTED, true, WARNING",
-        "NOT_CHECKED, true, OK"
+        "SETTINGS_UNREADABLE, true, WARNING",
+        "NOT_CHECKED, true, UNKNOWN",
+        "HOST_COMMAND_UNUSABLE, true, UNKNOWN",
+        "IGNORED_SETTINGS, true, OK"
     })
     void toView_isCriticalOnlyWhenServingWithoutData(PreflightFinding.Kind kind, boolean serving, CheckState expected) {
         ClusterFixture cluster =

@@ -453,6 +453,10 @@ class EtcdDiscoveryTest {
                 .get(0)
                 .message()
                 .startsWith("Cannot read the settings of etcd.service from " + unreadable));
+        assertTrue(result.problems().stream().noneMatch(ConfigProblem::blocking), result.problems()::toString);
+
+        Files.writeString(unreadable, "");
+        result = discoverRunning(List.of("/usr/bin/etcd", "--data-dir=/data"), Optional.of("ETCD_NAME=now\0"));
         assertTrue(result.problems().toString().contains("name is 'now' and will be 'later'"));
         assertTrue(result.problems().stream().noneMatch(ConfigProblem::blocking), result.problems()::toString);
     }
@@ -485,6 +489,17 @@ class EtcdDiscoveryTest {
                 result.member().orElseThrow().settings().name());
         assertEquals(List.of(), result.problems());
         assertTrue(result.running());
+    }
+
+    @Test
+    void discover_unreadFile_isNotComparedWithProcess() throws Exception {
+        writeUnit("/usr/bin/etcd", 42, "");
+        writeFile("default", "ETCD_NAME=node1\nOTHER='unterminated\n");
+
+        DiscoveryResult result = discoverRunning(List.of("/usr/bin/etcd"), Optional.of("ETCD_NAME=node1\0"));
+
+        assertEquals(1, result.problems().size(), result.problems().toString());
+        assertTrue(result.problems().get(0).message().startsWith("Cannot read the settings of"));
     }
 
     @Test

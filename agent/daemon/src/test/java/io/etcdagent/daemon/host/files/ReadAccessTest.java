@@ -17,14 +17,22 @@ class ReadAccessTest {
     void describeDenial_includesUserOwnerModeAndRemedy() {
         assertEquals(
                 "permission denied for user etcd (owner root:root, mode rw-r--r--). To grant access, install the acl package and run: setfacl -m u:etcd:r /etc/passwd",
-                ReadAccess.describeDenial(Path.of("/etc/passwd"), "etcd"));
+                ReadAccess.explainDenial(Path.of("/etc/passwd"), "etcd", false).describe());
+    }
+
+    @Test
+    void explainDenial_withOwnGroup_changesGroupOnlyInEtc() {
+        assertEquals(
+                "To grant access: chgrp etcd /etc/passwd && chmod g+r /etc/passwd",
+                ReadAccess.explainDenial(Path.of("/etc/passwd"), "etcd", true).remedy());
+        assertTrue(ReadAccess.explainDenial(Path.of("/usr"), "etcd", true).remedy().endsWith("setfacl -m u:etcd:rx /usr"));
     }
 
     @Test
     void describeDenial_redirectedPath_suggestsNoChange() throws Exception {
         Path link = Files.createSymbolicLink(directory.resolve("key.pem"), Path.of("/etc/passwd"));
 
-        String message = ReadAccess.describeDenial(link, "etcd");
+        String message = ReadAccess.explainDenial(link, "etcd", true).describe();
 
         assertTrue(message.endsWith("access: namei -l " + link), message);
     }
