@@ -18,7 +18,7 @@ scenario_evidence_changed_settings() {
 scenario_evidence_unrelated_change_keeps_fix() {
     assert await 120 on_host_quietly host3 test -s /var/lib/etcd-agent/last-good.json && assert append_setting ETCD_MAX_WALS=7 host3 &&
         assert on_host host3 sh -c "systemctl stop etcd; chown root $(data_directory)/member/snap/db; systemctl start --no-block etcd" &&
-        mentions host3 'Undo that change.*chown' && run_printed_step host3 chown && assert remove_setting ETCD_MAX_WALS host3 &&
+        mentions host3 'ETCD_MAX_WALS.*Next: Compare the owner.*chown' && run_printed_step host3 chown && assert remove_setting ETCD_MAX_WALS host3 &&
         assert exits_with 0 ctl host3 start --settle 0 && ends_incident
 }
 
@@ -225,6 +225,28 @@ scenario_evidence_hosts_differ() {
         assert exits_with 0 ctl host3 restart --settle 0 && assert await 60 has_no_warning host1 && ends_incident
 }
 
+scenario_evidence_renewal_is_not_undone() {
+    assert await 120 has_last_good host3 && assert stop_agent host3 && assert reissue_certificate host3 30 &&
+        fails_on_database_of_root host3 && assert output_contains Changed && return_database host3 && ends_incident
+}
+
+# etcd ignores the setting while it has no data, so the member runs with it in a complete cluster, as after a recovery.
+scenario_evidence_force_new_cluster_is_not_put_back() {
+    assert recreate_hosts append_setting ETCD_FORCE_NEW_CLUSTER=true && collect_report && assert exits_with 0 ctl host3 health &&
+        assert for_each_host remove_setting ETCD_FORCE_NEW_CLUSTER && assert exits_with 0 ctl host3 health && assert stop_agent host3 &&
+        fails_on_database_of_root host3 && assert output_lacks FORCE_NEW_CLUSTER && return_database host3 && ends_incident
+}
+
+# Neither a member nor the database can tell the cluster version. Runs last, because etcd cannot be downgraded.
+scenario_evidence_finished_upgrade_is_not_undone() {
+    local name binaries
+    binaries=$(etcd_directory 3.5) && assert start_from 3.4 && assert await 120 has_last_good host3 && assert stop_agent host3 || return 1
+    for name in "${cluster_hosts[@]}"; do assert install_etcd "$name" "$binaries" && assert on_host "$name" systemctl restart etcd || return 1; done
+    assert await 60 on_host_quietly host3 journalctl -u etcd -g 'updated cluster version.*"to":"3.5' &&
+        assert on_host host1 systemctl stop etcd && assert on_host host2 systemctl stop etcd && fails_on_database_of_root host3 &&
+        assert restart_etcd_at_once host1 && assert restart_etcd_at_once host2 && return_database host3 && ends_incident
+}
+
 # --- Checks ----------------------------------------------------------------------------------------
 
 # mentions HOST PATTERN: like names_cause, but anywhere on the screen.
@@ -238,6 +260,17 @@ screen_matches() {
     output=$(ctl "$1" health 2>&1)
     tr -s '\n ' ' ' <<<"$output" | grep -iE -- "$2" >/dev/null || { sleep 1; return 1; }
 }
+
+# fails_on_database_of_root HOST: gives the database to root, and starts the stopped agent. Its advice must be about the
+# owner. It is asked twice, because a new agent may not have looked for changes yet.
+fails_on_database_of_root() {
+    assert on_host "$1" sh -c "systemctl stop etcd; chown root $(data_directory)/member/snap/db; systemctl start --no-block etcd" &&
+        assert start_agent "$1" && assert await 75 screen_matches "$1" chown && mentions "$1" chown && assert output_lacks 'ndo that change'
+}
+
+return_database() { run_printed_step "$1" chown && assert restart_etcd_at_once "$1"; }
+
+has_last_good() { on_host_quietly "$1" test -s /var/lib/etcd-agent/last-good.json; }
 
 has_no_warning() { ! screen_matches "$1" 'Warning(:| [(]differences)'; }
 

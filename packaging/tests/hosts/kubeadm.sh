@@ -49,6 +49,23 @@ scenario_kubeadm_wrong_flag() {
         mentions "$victim" 'not defined: -snapshot-cuont.*last-good-manifest' && assert paste_steps "$victim"
 }
 
+# The saved manifest first has --force-new-cluster, as 0.3.0 kept it after a recovery. etcd never runs with that flag.
+scenario_kubeadm_undo_is_safe() {
+    local saved=/var/lib/etcd-agent/last-good-manifest.yaml failed=/etc/kubernetes/etcd.yaml.failed step kubelet
+    select_pod_victim && assert await 120 has_saved_manifest "$victim" && assert stop_agent "$victim" && assert misspell_pod_flag "$victim" &&
+        assert on_host "$victim" sed -i 's/^\( *- \)etcd$/&\n\1--force-new-cluster/' "$saved" &&
+        assert on_host "$victim" grep -q force-new-cluster "$saved" && assert start_agent "$victim" &&
+        mentions "$victim" 'not defined: -snapshot-cuont' && mentions "$victim" 'Changed since' && assert output_lacks last-good-manifest || return 1
+
+    assert on_host "$victim" sh -c 'sed -i /force-new-cluster/d "$1" && systemctl restart etcd-agent' sh "$saved" &&
+        mentions "$victim" 'not defined: -snapshot-cuont.*last-good-manifest' || return 1
+    step=$(printed_steps | grep -F last-good-manifest | sed -n '1s/^[^:]*: //p')
+    kubelet=$(main_pid host1 kubelet)
+    assert exits_with 1 on_host host1 sh -c "$step" && assert [ "$(main_pid host1 kubelet)" = "$kubelet" ] &&
+        assert exits_with 0 on_host "$victim" sh -c "$step" && assert exits_with 1 on_host "$victim" sh -c "$step" &&
+        assert on_host "$victim" grep -q snapshot-cuont "$failed" && assert await 120 member_is_healthy "$victim"
+}
+
 # The kubelet starts no pod, so the last log is that of a healthy etcd. The agent restarts too, as after a reboot.
 scenario_kubeadm_invalid_manifest() {
     select_pod_victim && assert await 120 has_saved_manifest "$victim" && assert stop_pod "$victim" &&

@@ -24,9 +24,6 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -87,7 +84,7 @@ final class Daemon implements AutoCloseable {
         ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
         host = new Agent.Host(
                 new NodeIdentity(
-                        readHostName(), version, unit.name(), platform.unitKind(config), unit.manualCommands()),
+                        NodeIdentity.readHostName(), version, unit.name(), platform.unitKind(config), unit.manualCommands()),
                 unit,
                 platform.createHooks(config, stateDirectory),
                 platform.createBackupHooks(config, stateDirectory, time),
@@ -104,16 +101,6 @@ final class Daemon implements AutoCloseable {
         routes = new AgentRoutes(agent.api()).routes();
 
         watchdog = createWatchdog();
-    }
-
-    /** Reads the host name from the kernel, because a DNS lookup can hang. */
-    private static String readHostName() {
-        try {
-            return Files.readString(Path.of("/proc/sys/kernel/hostname"), StandardCharsets.UTF_8)
-                    .strip();
-        } catch (IOException e) {
-            return "localhost";
-        }
     }
 
     /** Blocks until the agent must exit so that systemd restarts it, and returns the reason as a sentence. */

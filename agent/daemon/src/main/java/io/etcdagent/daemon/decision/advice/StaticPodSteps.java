@@ -4,8 +4,10 @@ import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -39,12 +41,17 @@ final class StaticPodSteps {
 
     private static final ManualCommands COMMANDS = ManualCommands.STATIC_POD;
 
+    private static final String TIMESTAMP = "$(date +%s)";
     private static final String REPLACEMENT_GUIDE = ManualCommands.RUNBOOK + "#replace-a-kubeadm-member";
     private static final String RESTORE_GUIDE = ManualCommands.RUNBOOK + "#restore-a-backup-with-kubeadm";
 
-    /** The image's etcdctl is linked statically, so it runs on the host. */
+    /**
+     * The image's etcdctl, which is linked statically and so runs on the host. It is taken from the oldest etcd that root
+     * runs in the host's user namespace, where no other user can choose a process's file system. The process is selected
+     * when the command runs, because a printed PID could be anybody's by then, or on another host.
+     */
     private static final String ETCDCTL =
-            "/proc/$(pgrep " + ManualCommands.POD_PROCESS + ")/root/usr/local/bin/etcdctl";
+            "/proc/$(pgrep -o -U 0 -x etcd --ns 1 --nslist net,user)/root/usr/local/bin/etcdctl";
 
     private static final Pattern BARE_ETCDCTL = Pattern.compile("(?<=^| )etcdctl(?= )");
 
@@ -78,8 +85,8 @@ final class StaticPodSteps {
         }
         return switch (operation.group(1)) {
             case "start" -> start(step, first);
-            case "stop" -> List.of(withCommand(step, COMMANDS.stop()));
-            case "restart" -> List.of(withCommand(step, COMMANDS.restart()));
+            case "stop" -> List.of(withLocalCommand(step, COMMANDS.stop()));
+            case "restart" -> List.of(withLocalCommand(step, COMMANDS.restart()));
             case "gates" -> List.of(withCommand(step, "etcd-agentctl health"));
             case "rebuild" -> link(step, RESTORE_GUIDE);
             case "leave" -> link(step, REPLACEMENT_GUIDE);
@@ -96,11 +103,12 @@ final class StaticPodSteps {
             }
             return state.host()
                     .pod()
+                    .filter(NextStart.Pod::restorable)
                     .map(pod -> List.of(
                             moveBack,
                             new NextStep(
                                             "If it is lost, put back the one with which the member last worked",
-                                            "cp " + ShellWords.quote(pod.lastGood()) + " " + pod.manifest())
+                                            onThisHost("cp -n " + ShellWords.quote(pod.lastGood()) + " " + pod.manifest()))
                                     .optional()))
                     .orElse(List.of(moveBack));
         }
@@ -138,19 +146,22 @@ final class StaticPodSteps {
     private List<NextStep> replace(NextStep step) {
         LocalMember config = state.host().config().orElseThrow();
         String data = ShellWords.quote(config.settings().dataDirectory().value().resolve("member"));
+        String oldManifest = "/etc/kubernetes/etcd.yaml.removed-"
+                + state.member().map(Member::id).or(state.cluster()::localId).map(MemberId::hex).orElse(TIMESTAMP);
         List<NextStep> steps = new ArrayList<>();
         steps.add(new NextStep(
                 step.purpose() + ", first stop etcd and move its files aside",
                 String.join(
                         " && ",
                         // The steps alternate between hosts, and on another one this would cost the quorum.
-                        "[ $(uname -n) = "
-                                + ShellWords.quote(state.host().node().host()) + " ]",
+                        Steps.requireHost(state.host().node().host()),
+                        // If both exist, the manifest is that of the new member.
+                        "{ [ ! -e " + ManualCommands.MANIFEST + " ] || [ ! -e " + oldManifest + " ]; }",
                         "systemctl stop kubelet",
                         // Without its etcd, the API server hangs, and holds up the kubelet.
                         "{ pkill -KILL -x 'etcd|kube-apiserver' --ns 1 --nslist net || true; }",
-                        moveAside(ManualCommands.MANIFEST.toString(), "/etc/kubernetes/etcd.yaml"),
-                        moveAside(data, data),
+                        moveAside(ManualCommands.MANIFEST.toString(), oldManifest),
+                        moveAside(data, data + ".removed-" + TIMESTAMP),
                         "systemctl start kubelet")));
         state.member()
                 .ifPresent(member -> steps.add(Steps.remove("Then", member.id())
@@ -161,9 +172,9 @@ final class StaticPodSteps {
                                 .toList())));
         steps.add(new NextStep(
                 "Then, on this host",
-                "kubeadm join phase etcd-join --control-plane --node-name "
+                onThisHost("kubeadm join phase etcd-join --control-plane --node-name "
                         + ShellWords.quote(config.settings().name().value()) + " --apiserver-advertise-address "
-                        + ShellWords.quote(UrlHost.of(config.peerUrls().get(0)).replaceAll("[\\[\\]]", ""))));
+                        + ShellWords.quote(UrlHost.of(config.peerUrls().get(0)).replaceAll("[\\[\\]]", "")))));
         NextStep.Condition condition = step.condition();
         if (condition != null) {
             steps.replaceAll(part -> part.onlyIf(condition));
@@ -174,8 +185,8 @@ final class StaticPodSteps {
         return steps;
     }
 
-    private static String moveAside(String path, String prefix) {
-        return "{ [ ! -e " + path + " ] || mv " + path + " " + prefix + ".removed-$(date +%s); }";
+    private static String moveAside(String path, String destination) {
+        return "{ [ ! -e " + path + " ] || mv " + path + " " + destination + "; }";
     }
 
     /** An alternative is not spelled out, because its several commands would bury the first step. */
@@ -207,6 +218,15 @@ final class StaticPodSteps {
         return command == null
                 ? step
                 : withCommand(step, BARE_ETCDCTL.matcher(command).replaceAll(Matcher.quoteReplacement(ETCDCTL)));
+    }
+
+    /** Ties a command to this host, unless the step is for another one, whose host name is not known. */
+    private NextStep withLocalCommand(NextStep step, String command) {
+        return withCommand(step, step.target() == null ? onThisHost(command) : command);
+    }
+
+    private String onThisHost(String command) {
+        return Steps.requireHost(state.host().node().host()) + " && " + command;
     }
 
     private static NextStep withCommand(NextStep step, String command) {

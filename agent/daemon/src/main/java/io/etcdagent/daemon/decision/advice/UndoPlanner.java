@@ -53,6 +53,7 @@ final class UndoPlanner {
                 .localChange()
                 .map(change -> new UndoPlanner(state, gates, change))
                 .filter(UndoPlanner::couldBeCause)
+                .filter(UndoPlanner::canUndo)
                 .map(planner -> planner.undoOr(otherwise));
     }
 
@@ -72,7 +73,31 @@ final class UndoPlanner {
         // After a move, the former directory has older data.
         return !untried
                 && !movesData()
+                && state.failure().map(this::couldExplain).orElse(true)
                 && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
+    }
+
+    /** Returns false for a fault of the host that has nothing to do with what was changed. */
+    private boolean couldExplain(DiagnosisId failure) {
+        List<ConfigItem> items = change.clues().items();
+        return switch (failure) {
+            case DATA_UNREADABLE, DATABASE_LOCKED -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
+            case DISK_FULL, DISK_FAILING, PORT_IN_USE, ADDRESS_NOT_AVAILABLE, KILLED ->
+                !items.stream().allMatch(ConfigItem::isReloaded);
+            default -> true;
+        };
+    }
+
+    /** Returns false if the undoing would put back a manifest that has not passed the preflight. */
+    private boolean canUndo() {
+        return change.action() == RepairAction.START
+                || changedPod().map(NextStart.Pod::restorable).orElse(true);
+    }
+
+    /** Returns the static pod if all changes are in its manifest. */
+    private Optional<NextStart.Pod> changedPod() {
+        boolean inManifest = change.clues().items().stream().allMatch(item -> item.namingSetting().isEmpty());
+        return inManifest ? state.host().pod() : Optional.empty();
     }
 
     /** A large database takes a while to load, as after every upgrade. */
@@ -136,13 +161,13 @@ final class UndoPlanner {
 
     private Plan undo(Optional<NextStep> apply) {
         List<ConfigItem> items = change.clues().items();
-        NextStart.Pod pod = state.host().pod().orElse(null);
-        if (pod != null && items.stream().allMatch(item -> item.namingSetting().isEmpty())) {
+        NextStart.Pod pod = changedPod().orElse(null);
+        if (pod != null) {
             // The kubelet applies a manifest at once, so undoing the change is a restart.
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
                     isDown() || gates.stop().isEmpty() || canRestartWithoutGates()
-                            ? Steps.restoreManifest(pod, state.process() == ProcessState.SERVING)
+                            ? Steps.restoreManifest(pod, state.host().node().host(), state.process() == ProcessState.SERVING)
                             : NextStep.manual(
                                     "Undo that change once the other members are healthy, because the kubelet then restarts etcd"));
         }

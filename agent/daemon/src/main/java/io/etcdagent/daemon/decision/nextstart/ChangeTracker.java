@@ -1,10 +1,11 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.nextstart.MemberSetup.Change;
-import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -35,6 +36,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Only a change that came before the trouble is a suspect. A later one is an attempt to repair it. During
  * maintenance, the operator is still editing, so the only suspect is a new location of the data: it makes intact data look lost.
+ * The same holds if the last good setup would no longer pass the preflight, because a suspect is advised to be undone.
  */
 public final class ChangeTracker {
 
@@ -53,6 +55,8 @@ public final class ChangeTracker {
 
     /** More would not fit on a screen. */
     private static final int MAX_DETAILS = 4;
+
+    private static final String PEER_URLS = "initial-advertise-peer-urls";
 
     private final HostPreflight.NextStartReader reader;
     private final PendingRestartCheck pendingRestart;
@@ -80,9 +84,11 @@ public final class ChangeTracker {
             HostPreflight.NextStartReader reader, PendingRestartCheck pendingRestart, Path stateDirectory, Time time) {
         this.reader = reader;
         this.pendingRestart = pendingRestart;
-        this.file = new StateFile<>(stateDirectory.resolve("last-good.json"), MemberSetup.class);
+        this.file = MemberSetup.lastGoodFile(stateDirectory);
         this.time = time;
-        this.good = file.read(Function.identity());
+        // 0.3.0 also saved a setup with force-new-cluster.
+        this.good = file.read(Function.identity())
+                .filter(saved -> !forcesNewCluster(saved.recall(ForceNewClusterCheck.SETTING)));
         this.nextReading = time.after(Duration.ZERO);
     }
 
@@ -146,7 +152,7 @@ public final class ChangeTracker {
                 view.localId().flatMap(view::status).map(MemberStatus::version).orElse(""),
                 salt);
         if (!unwell) {
-            if (isUntriedManifest(nextStart)) {
+            if (isUntriedManifest(nextStart) || mayForceNewCluster(nextStart)) {
                 return;
             }
             consider(setup, nextStart, unit);
@@ -157,12 +163,14 @@ public final class ChangeTracker {
         // predate.
         boolean pending =
                 unit.mainPid() != 0 && pendingRestart.check(Optional.of(unit)).isPending();
-        changes.removeIf(change -> (pending && !change.item().isOfEtcd())
-                || (List.of(ConfigItem.BINARY, ConfigItem.IMAGE).contains(change.item()) && hasClusterMovedOn(view)));
+        changes.removeIf(change -> pending && !change.item().isOfEtcd());
         if (lasting && suspects.isEmpty()) {
             suspects = Optional.of(changes.stream().map(Change::item).collect(Collectors.toSet()));
         }
         suspects.ifPresent(items -> changes.removeIf(change -> !items.contains(change.item())));
+        if (!changes.isEmpty() && !canGoBack(setup, nextStart, view)) {
+            changes.removeIf(change -> !change.item().locatesData());
+        }
         if (!changes.isEmpty()) {
             List<ConfigItem> remaining =
                     good.orElseThrow().findChanges(MemberSetup.read(nextStart, nextStart.settings(), "", salt)).stream()
@@ -179,15 +187,35 @@ public final class ChangeTracker {
         }
     }
 
-    /** Once all other members run another minor version, the former binary can no longer join. */
-    private boolean hasClusterMovedOn(ClusterView view) {
-        Optional<Integer> former =
-                EtcdVersion.parse(good.orElseThrow().etcdVersion()).map(EtcdVersion::minor);
-        return view.statuses().findAny().isPresent()
-                && view.statuses()
-                        .noneMatch(status -> EtcdVersion.parse(status.version())
-                                .map(EtcdVersion::minor)
-                                .equals(former));
+    /**
+     * Returns whether the last good setup would still pass the preflight. etcd has accepted it before, so only what can
+     * have moved on is checked: the cluster version, the member list, and the TLS files.
+     */
+    private boolean canGoBack(MemberSetup current, NextStart nextStart, ClusterView view) {
+        MemberSetup former = good.orElseThrow();
+        List<ConfigItem> changed =
+                former.findChanges(current).stream().map(Change::item).toList();
+        if ((changed.contains(ConfigItem.BINARY) || changed.contains(ConfigItem.IMAGE))
+                && !HostPreflight.isKnownToFitCluster(former.etcdVersion(), nextStart, view)) {
+            return false;
+        }
+        if (changed.contains(ConfigItem.setting(PEER_URLS))
+                && PeerUrlChange.find(view.localMember().orElseThrow(), former.recall(PEER_URLS))
+                        .filter(change -> !change.isPossibleAlias())
+                        .isPresent()) {
+            return false;
+        }
+        return !former.hasObsoleteFile(current, time.now());
+    }
+
+    /** Returns whether the running etcd or its next start has force-new-cluster. However well it works, it is for one start. */
+    private static boolean mayForceNewCluster(NextStart nextStart) {
+        return nextStart.runningSettings().filter(ChangeTracker::forcesNewCluster).isPresent()
+                || !ForceNewClusterCheck.check(nextStart).isEmpty();
+    }
+
+    private static boolean forcesNewCluster(EtcdSettings settings) {
+        return settings.isEnabled(ForceNewClusterCheck.SETTING);
     }
 
     /** The first setup needs no probation, because it replaces nothing. */

@@ -15,7 +15,7 @@ import java.util.regex.Pattern;
 /** Looks for force-new-cluster in etcd's settings and, where those are unknown, in the text that produces them. */
 final class ForceNewClusterCheck {
 
-    private static final String SETTING = "force-new-cluster";
+    static final String SETTING = "force-new-cluster";
     private static final int MAX_FILE_BYTES = 64 << 10;
 
     private static final Pattern ENABLED = Pattern.compile(

@@ -24,6 +24,8 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
@@ -68,6 +70,7 @@ public final class HostPreflight implements Preflight {
     private final CertificateCheck certificateCheck;
     private final DataCheck dataCheck;
     private final RollbackCheck rollbackCheck;
+    private final StateFile<MemberSetup> lastGood;
     private @Nullable NextStart lastDefinition;
 
     /**
@@ -96,6 +99,7 @@ public final class HostPreflight implements Preflight {
                 Volumes.ofData(stateDirectory),
                 this::isHidden);
         this.rollbackCheck = new RollbackCheck(stateDirectory, walReader);
+        this.lastGood = MemberSetup.lastGoodFile(stateDirectory);
     }
 
     @Override
@@ -108,11 +112,15 @@ public final class HostPreflight implements Preflight {
     private synchronized PreflightReport check(ClusterView cluster, Deadline deadline) {
         List<PreflightFinding> findings = new ArrayList<>();
         Optional<PeerSettings> peerSettings = Optional.empty();
+        NextStart.Pod pod = lastDefinition == null ? null : lastDefinition.sources().pod().orElse(null);
         try {
             NextStart nextStart = reader.read();
             lastDefinition = nextStart;
+            pod = nextStart.sources().pod().orElse(null);
+            if (pod != null && canRestoreManifest(pod, nextStart, cluster)) {
+                pod = pod.asRestorable();
+            }
             // Runs first, because the data check may read the whole WAL, which would use up the deadline.
-            NextStart.Pod pod = nextStart.sources().pod().orElse(null);
             List<PreflightFinding> validation = pod == null ? checkWithEtcd(nextStart, cluster, deadline) : List.of();
             findings.addAll(pod == null ? checkUnit(nextStart) : checkPod(pod, nextStart));
             findings.addAll(ForceNewClusterCheck.check(nextStart));
@@ -141,11 +149,29 @@ public final class HostPreflight implements Preflight {
             }
         }
         findings.addAll(checkCluster(cluster));
-        return new PreflightReport(
-                findings,
-                peerSettings,
-                Optional.ofNullable(lastDefinition)
-                        .flatMap(last -> last.sources().pod()));
+        return new PreflightReport(findings, peerSettings, Optional.ofNullable(pod));
+    }
+
+    /** Returns whether the last good manifest passes the preflight. The kubelet applies it without asking any gate. */
+    private boolean canRestoreManifest(NextStart.Pod pod, NextStart current, ClusterView cluster) {
+        // An etcd that does not serve may be running on the wrong data.
+        boolean serving = cluster.localMember().filter(cluster::isServing).isPresent();
+        try {
+            NextStart former = pod.readFormerStart(serving ? current.runningSettings() : Optional.empty())
+                    .orElse(null);
+            return former != null
+                    && isKnownToFitCluster(lastGood.peek(MemberSetup::etcdVersion).orElse(""), former, cluster)
+                    && Stream.of(
+                                    ForceNewClusterCheck.check(former),
+                                    checkData(Optional.of(former), cluster),
+                                    checkPeerUrls(former, cluster),
+                                    certificateCheck.check(former.settings(), time.now()),
+                                    checkCluster(cluster))
+                            .flatMap(List::stream)
+                            .noneMatch(PreflightFinding::blocksRestart);
+        } catch (IOException e) {
+            return false;
+        }
     }
 
     /** Returns what forbids a start in this cluster, whatever the state of the host. */
@@ -236,8 +262,9 @@ public final class HostPreflight implements Preflight {
 
     /** etcd cannot validate the flags of a pod, because its binary is in the image. */
     private static List<PreflightFinding> checkPod(NextStart.Pod pod, NextStart nextStart) {
-        NextStep fix = Files.exists(pod.lastGood())
-                ? Steps.restoreManifest(pod, nextStart.runningSettings().isPresent())
+        String host = NodeIdentity.readHostName();
+        NextStep fix = pod.restorable()
+                ? Steps.restoreManifest(pod, host, nextStart.runningSettings().isPresent())
                 : NextStep.manual("Correct " + pod.manifest());
         Stream<PreflightFinding> copies = pod.copies().stream()
                 .map(copy -> new PreflightFinding(
@@ -246,7 +273,7 @@ public final class HostPreflight implements Preflight {
                                 + ", because it reads files of any extension.",
                         List.of(new NextStep(
                                 "To move it, which restarts etcd, on one host at a time",
-                                "mv --backup=numbered " + ShellWords.quote(copy) + " "
+                                Steps.requireHost(host) + " && mv --backup=numbered " + ShellWords.quote(copy) + " "
                                         + (Files.exists(pod.manifest()) ? "/etc/kubernetes/" : pod.manifest())))));
         return Stream.concat(
                         nextStart.errors().stream()
@@ -467,6 +494,18 @@ public final class HostPreflight implements Preflight {
                 .map(status -> EtcdVersion.parse(status.version()).map(EtcdVersion::minor))
                 .collect(Collectors.toSet());
         return minors.equals(Set.of(Optional.of(version.minor())));
+    }
+
+    /** Returns whether a version of etcd passes the check for version skew. If either version is unknown, it does not. */
+    static boolean isKnownToFitCluster(String etcdVersion, NextStart nextStart, ClusterView cluster) {
+        EtcdVersion version = EtcdVersion.parse(etcdVersion).orElse(null);
+        if (version == null) {
+            return false;
+        }
+        return allMembersRunMinorVersion(version, cluster)
+                || clusterVersion(nextStart, cluster)
+                        .filter(current -> checkVersion(nextStart.program(), version, current).isEmpty())
+                        .isPresent();
     }
 
     /** Returns the stored cluster version or, for a member without data, the oldest running version. */

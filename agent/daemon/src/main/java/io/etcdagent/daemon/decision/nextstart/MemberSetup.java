@@ -1,12 +1,14 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.Sha256;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -14,6 +16,7 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.security.MessageDigest;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -46,9 +49,10 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
      * @param origin where an operator finds it: a setting with its source, or a path
      * @param state a setting's value unless that may be secret, or a file's owner and mode; otherwise empty
      * @param digest of the value or the content; empty for a directory
+     * @param expiry of a certificate or a CA file, in seconds since the epoch; null if there is none or it is unknown
      */
     @Json
-    public record Part(String item, String origin, String state, String digest) {
+    public record Part(String item, String origin, String state, String digest, @Nullable Long expiry) {
 
         private boolean isSameAs(Part other) {
             return state.equals(other.state) && digest.equals(other.digest);
@@ -61,6 +65,10 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
      * @param description a sentence with the old and the new value, as far as they can be shown
      */
     public record Change(ConfigItem item, String description) {}
+
+    static StateFile<MemberSetup> lastGoodFile(Path stateDirectory) {
+        return new StateFile<>(stateDirectory.resolve("last-good.json"), MemberSetup.class);
+    }
 
     /**
      * Reads the setup. Blocks on the files.
@@ -126,13 +134,14 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
 
     private void add(String name, ConfigItem item, String origin, String state, String value) {
         if (item.isValid()) {
-            parts.put(name, new Part(item.key(), origin, state, digest(value.getBytes(StandardCharsets.UTF_8))));
+            parts.put(name, new Part(item.key(), origin, state, digest(value.getBytes(StandardCharsets.UTF_8)), null));
         }
     }
 
     private void addFile(String name, ConfigItem item, Path file) {
         String state;
         String digest = "";
+        Long expiry = null;
         try {
             Map<String, Object> attributes = Files.readAttributes(file, "unix:uid,gid,mode,size,lastModifiedTime");
             long size = (Long) attributes.getOrDefault("size", 0L);
@@ -146,17 +155,44 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
                         size <= MAX_HASHED_BYTES && Files.isReadable(file)
                                 ? SafeFiles.readAllBytes(file)
                                 : (size + " " + attributes.get("lastModifiedTime")).getBytes(StandardCharsets.UTF_8));
+                if (item.isCertificate() && size <= MAX_HASHED_BYTES) {
+                    expiry = CertificateFile.read(file).expiry().map(Instant::getEpochSecond).orElse(null);
+                }
             }
         } catch (IOException e) {
             state = e instanceof NoSuchFileException ? "missing" : "unreadable";
         }
-        parts.put(name, new Part(item.key(), file.toString(), state, digest));
+        parts.put(name, new Part(item.key(), file.toString(), state, digest, expiry));
     }
 
     private String digest(byte[] content) {
         MessageDigest digest = Sha256.newDigest();
         digest.update(salt.getBytes(StandardCharsets.UTF_8));
         return HexFormat.of().formatHex(digest.digest(content), 0, DIGEST_BYTES);
+    }
+
+    /** Returns settings that consist of one printable setting, as far as its value was saved. */
+    EtcdSettings recall(String name) {
+        Part part = parts.get(ConfigItem.setting(name).key());
+        return EtcdSettings.of(part == null ? Map.of() : Map.of(name, part.state().replace("\"", "")), "", Path.of("/"));
+    }
+
+    /** Returns whether a file that a later setup has replaced has since expired or been deleted. Blocks on the files. */
+    boolean hasObsoleteFile(MemberSetup later, Instant now) {
+        for (Part before : parts.values()) {
+            Part after = later.parts.get(before.item());
+            if (new ConfigItem(before.item()).namingSetting().isEmpty() || before.digest().isEmpty()) {
+                continue;
+            }
+            Long expiry = before.expiry();
+            boolean replaced = after == null || !after.digest().equals(before.digest());
+            boolean moved = after == null || !after.origin().equals(before.origin());
+            if ((replaced && expiry != null && expiry < now.getEpochSecond())
+                    || (moved && Files.notExists(Path.of(before.origin())))) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Returns this setup with the certificates and keys of a later one, which a running etcd has picked up. */

@@ -89,19 +89,30 @@ public final class Steps {
     }
 
     /**
-     * Returns the step that puts back the manifest with which the member last worked, and keeps the current one.
+     * Returns the step that puts back the manifest with which the member last worked, and keeps the current one. It does
+     * nothing on another host, or if it is repeated.
      *
      * @param serving whether the member serves, so that the kubelet needs no help to apply a manifest
      */
-    public static NextStep restoreManifest(NextStart.Pod pod, boolean serving) {
+    public static NextStep restoreManifest(NextStart.Pod pod, String host, boolean serving) {
         String purpose = "To put back the manifest with which the member last worked";
-        String copy = "cp " + pod.manifest() + " /etc/kubernetes/etcd.yaml.failed && cp "
-                + ShellWords.quote(pod.lastGood()) + " " + pod.manifest();
+        String files = ShellWords.quote(pod.lastGood()) + " " + pod.manifest();
+        String copy = String.join(
+                " && ",
+                requireHost(host),
+                "! cmp -s " + files,
+                "cp --backup=numbered " + pod.manifest() + " /etc/kubernetes/etcd.yaml.failed",
+                "cp " + files);
         return serving
                 ? new NextStep(purpose, copy)
                 : new NextStep(
                         purpose + ", and restart the kubelet and the API server",
                         copy + " && { " + ManualCommands.STATIC_POD.start() + "; }");
+    }
+
+    /** Returns a shell command that fails on any other host. It precedes the commands that no gate protects. */
+    public static String requireHost(String host) {
+        return "[ $(uname -n) = " + ShellWords.quote(host) + " ]";
     }
 
     /** Returns the step with the option that only shows what it would do, and what it would cost. */

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import java.io.IOException;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -57,8 +58,32 @@ public record NextStart(
      * @param text the content of the manifest, or of its last good copy while there is no manifest
      * @param lastGood where the agent keeps the manifest with which the member last worked; may not exist
      * @param copies other files that the kubelet may run in place of the manifest
+     * @param restorable whether the preflight has found that {@code lastGood} differs from the manifest, and passes
      */
-    public record Pod(Path manifest, String text, String image, Path lastGood, List<Path> copies) {}
+    public record Pod(Path manifest, String text, String image, Path lastGood, List<Path> copies, boolean restorable) {
+
+        public Pod(Path manifest, String text, String image, Path lastGood, List<Path> copies) {
+            this(manifest, text, image, lastGood, copies, false);
+        }
+
+        public Pod asRestorable() {
+            return new Pod(manifest, text, image, lastGood, copies, true);
+        }
+
+        /**
+         * Reads the start that would follow if the last good manifest were put back. Returns empty if it is in place.
+         *
+         * @throws IOException if there is none, or it cannot be understood
+         */
+        public Optional<NextStart> readFormerStart(Optional<EtcdSettings> runningSettings) throws IOException {
+            String formerText = PodManifest.readText(lastGood);
+            if (formerText.equals(text) && Files.exists(manifest)) {
+                return Optional.empty();
+            }
+            PodManifest former = PodManifest.parse(formerText, manifest);
+            return Optional.of(PodDiscovery.toNextStart(former, this, runningSettings, List.of()));
+        }
+    }
 
     /** systemd's search path for a program without a directory (systemd.service(5)). */
     private static final List<String> SEARCH_PATH =

@@ -105,27 +105,31 @@ final class PodDiscovery {
         Stream<String> hiddenPaths = manifest.findPathsOutsideVolumes().stream()
                 .map(path -> path.value() + " (" + path.source()
                         + ") is in none of the pod's hostPath volumes, so etcd does not use that path of the host");
+        return toNextStart(
+                manifest,
+                new NextStart.Pod(
+                        file,
+                        reading.text().orElse(manifest.text()),
+                        manifest.image(),
+                        lastGood,
+                        PodManifest.findCopies(file)),
+                readRunningCommand(manifest)
+                        .map(running -> manifest.settingsOf(running).withSources(settings)),
+                Stream.concat(failure, hiddenPaths).map(ConfigProblem::blocking).toList());
+    }
+
+    static NextStart toNextStart(
+            PodManifest manifest, NextStart.Pod pod, Optional<EtcdSettings> runningSettings, List<ConfigProblem> errors) {
         return new NextStart(
                 NAME,
                 manifest.command(),
-                settings,
+                manifest.settingsOf(manifest.command()),
                 Optional.empty(),
-                readRunningCommand(manifest)
-                        .map(running -> manifest.settingsOf(running).withSources(settings)),
-                new NextStart.Sources(
-                        List.of(),
-                        List.of(),
-                        Optional.empty(),
-                        Optional.empty(),
-                        Optional.of(new NextStart.Pod(
-                                file,
-                                reading.text().orElse(manifest.text()),
-                                manifest.image(),
-                                lastGood,
-                                PodManifest.findCopies(file)))),
+                runningSettings,
+                new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty(), Optional.of(pod)),
                 Optional.empty(),
                 false,
-                Stream.concat(failure, hiddenPaths).map(ConfigProblem::blocking).toList(),
+                errors,
                 List.of());
     }
 

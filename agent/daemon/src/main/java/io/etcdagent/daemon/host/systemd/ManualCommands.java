@@ -24,7 +24,7 @@ public record ManualCommands(String unit, String status, String log, String sett
     public static final String KUBEADM_GUIDE = RUNBOOK + "#use-the-agent-with-kubeadm";
 
     /** Has pgrep(1) select etcd's process. Other pods may run an etcd too, but not in the host's network. */
-    public static final String POD_PROCESS = "-x etcd --ns 1 --nslist net";
+    private static final String POD_PROCESS = "-x etcd --ns 1 --nslist net";
 
     private static final String POD_LOG = "\"$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -n 1)\"";
 

@@ -55,6 +55,17 @@ public record ConfigItem(String key) {
         return equals(setting("data-dir")) || equals(setting("wal-dir"));
     }
 
+    /** Returns whether it can decide if etcd may open its data: the directories, or how and as whom etcd is run. */
+    public boolean affectsDataAccess() {
+        return namingSetting().orElse(this).locatesData()
+                || List.of(UNIT, MANIFEST, IMAGE, BINARY).contains(this);
+    }
+
+    /** Returns whether it is the file of a certificate or a CA. */
+    public boolean isCertificate() {
+        return key.matches("file:.*_(?:CERT|CA)_FILE");
+    }
+
     /** Returns whether a running etcd reads it again for each connection, as it does certificates and keys. */
     public boolean isReloaded() {
         return key.matches("file:.*_(?:CERT|KEY|CRL)_FILE");

@@ -1,6 +1,10 @@
 package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 
 /**
  * Static information about this node.
@@ -8,4 +12,15 @@ import io.etcdagent.daemon.host.systemd.ManualCommands;
  * @param unitKind {@code systemd}, {@code none}, or {@code child-process} in tests
  */
 public record NodeIdentity(
-        String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {}
+        String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {
+
+    /** Reads the host name from the kernel, because a DNS lookup can hang. */
+    public static String readHostName() {
+        try {
+            return Files.readString(Path.of("/proc/sys/kernel/hostname"), StandardCharsets.UTF_8)
+                    .strip();
+        } catch (IOException e) {
+            return "localhost";
+        }
+    }
+}

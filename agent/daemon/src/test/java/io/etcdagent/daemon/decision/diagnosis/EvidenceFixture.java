@@ -12,15 +12,19 @@ import io.etcdagent.daemon.etcd.client.CertificateInfo;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
@@ -62,6 +66,7 @@ public final class EvidenceFixture {
             "initial-advertise-peer-urls",
             ClusterFixture.peerUrl(1).toString()));
     private UniqueWrites uniqueWrites = UniqueWrites.NONE;
+    private ManualCommands commands = ManualCommands.systemd("etcd.service");
     private Intent intent = Intent.NONE;
     private PreflightReport preflight = PreflightReport.PASSED;
     private List<String> currentLog = List.of();
@@ -225,13 +230,28 @@ public final class EvidenceFixture {
         return this;
     }
 
+    EvidenceFixture staticPod(NextStart.Pod pod) {
+        commands = ManualCommands.STATIC_POD;
+        preflight = new PreflightReport(List.of(), Optional.empty(), Optional.of(pod));
+        return this;
+    }
+
+    EvidenceFixture changed(ConfigItem item) {
+        cluster.finding(Finding.of(Symptom.CHANGED, ClusterFixture.id(1), 0).withClues(Finding.Clues.of(List.of(item))));
+        return this;
+    }
+
+    List<NextStep> steps() {
+        return Diagnosis.recommend(evidence(), true).plan().steps();
+    }
+
     public Assessment assess() {
         return Diagnosis.assess(evidence(), true);
     }
 
     Evidence evidence() {
         return new Evidence(
-                new NodeIdentity("host1", "1", "etcd.service", "systemd", ManualCommands.systemd("etcd.service")),
+                new NodeIdentity("host1", "1", "etcd.service", "systemd", commands),
                 new HealthObservation(
                         cluster.cluster().toBuilder()
                                 .marks(new Marks(marks, Map.of()))

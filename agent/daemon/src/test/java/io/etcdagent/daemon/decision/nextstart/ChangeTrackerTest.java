@@ -14,10 +14,12 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.testkit.TestCertificates;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -37,7 +39,7 @@ final class ChangeTrackerTest {
             ClusterFixture.withLeader(3, 2).unreachable(1).cluster();
 
     private final AtomicLong nanos = new AtomicLong();
-    private final Time time = new FakeTime(nanos::get);
+    private final Time time = new FakeTime(nanos::get, () -> Instant.now().plusNanos(nanos.get()));
     private final Map<String, String> variables = new TreeMap<>();
 
     @TempDir
@@ -48,9 +50,9 @@ final class ChangeTrackerTest {
     private int starts;
     private boolean inMaintenance;
     private Optional<NextStart.Pod> pod = Optional.empty();
+    private Optional<EtcdSettings> running = Optional.empty();
     private List<ConfigProblem> errors = List.of();
     private List<ConfigProblem> unreadableFiles = List.of();
-    private Optional<EtcdSettings> runningSettings = Optional.empty();
 
     @BeforeEach
     void seeMemberWork() throws IOException {
@@ -91,7 +93,7 @@ final class ChangeTrackerTest {
                 command,
                 EtcdSettings.of(command, directory),
                 Optional.empty(),
-                runningSettings,
+                running,
                 new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty(), pod),
                 Optional.empty(),
                 false,
@@ -188,9 +190,96 @@ final class ChangeTrackerTest {
         assertEquals("good", Files.readString(lastGood));
     }
 
+    private void workWith(String name, String value) {
+        restartWith(name, value);
+        check(WELL, ActiveState.ACTIVE);
+        passProbation();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, 0", "1, 0", "false, 1"})
+    void check_forceNewClusterRemovedWithoutRestart_isNoSuspect(String value, int expectedChanges) {
+        workWith("ETCD_FORCE_NEW_CLUSTER", value);
+        running = Optional.of(nextStart().settings());
+        variables.remove("ETCD_FORCE_NEW_CLUSTER");
+        for (int minute = 0; minute < 10; minute++) {
+            passProbation();
+        }
+        running = Optional.empty();
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, false", "false, true"})
+    void check_fileOfFormerRelease_isUsedUnlessItForcesNewCluster(boolean forced, boolean used) throws IOException {
+        Files.writeString(directory.resolve("last-good.json"), """
+                {"version": 1, "salt": "s", "etcdVersion": "%s", "parts": {"ETCD_FORCE_NEW_CLUSTER":
+                  {"item": "ETCD_FORCE_NEW_CLUSTER", "origin": "etcd.env", "state": "\\"%s\\"", "digest": "00"}}}
+                """.formatted(WELL.statuses().findFirst().orElseThrow().version(), forced));
+        restartAgent();
+
+        assertEquals(used, !check(DOWN, ActiveState.FAILED).isEmpty());
+    }
+
+    @Test
+    void check_manifestWithForceNewCluster_isNotSaved() throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
+        workWithManifest("forced", "etcd:1");
+        passProbation();
+
+        assertEquals("good", Files.readString(lastGood));
+    }
+
+    @Test
+    void check_upgradeWithNewSetting_isSuspectOnlyWhileFormerVersionIsKnownToFit() throws IOException {
+        Files.writeString(directory.resolve("etcd"), "new");
+        restartWith("ETCD_FEATURE_GATES", "New=true");
+        ClusterFixture cluster = ClusterFixture.withLeader(3, 2).unreachable(1);
+
+        assertEquals(2, check(cluster.version(2, "3.9.0").cluster(), ActiveState.FAILED).size());
+        assertEquals(List.of(), check(cluster.version(3, "3.9.0").cluster(), ActiveState.FAILED));
+        assertEquals(List.of(), check(cluster.unreachable(2).unreachable(3).cluster(), ActiveState.FAILED));
+    }
+
+    @Test
+    void check_replacedCertificate_isSuspectUntilFormerOneExpires() throws IOException {
+        Path issued = TestCertificates.create(directory).issue("m1", List.of("DNS:m1")).certificate();
+        workWith("ETCD_CERT_FILE", issued.toString());
+        Files.writeString(issued, "new");
+        restartAgent();
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
+
+        nanos.addAndGet(Duration.ofDays(50_000).toNanos());
+
+        assertEquals(List.of(), check(DOWN, ActiveState.FAILED));
+    }
+
+    @Test
+    void check_otherCertificatePath_isSuspectUntilFormerFileIsDeleted() throws IOException {
+        restartWith("ETCD_CERT_FILE", directory.resolve("new.pem").toString());
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
+
+        Files.delete(certificate);
+
+        assertEquals(List.of(), check(DOWN, ActiveState.FAILED));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, 1", "false, 0"})
+    void check_otherPeerUrl_isSuspectOnlyIfFormerOneIsListed(boolean formerIsListed, int expectedChanges) {
+        String listed = ClusterFixture.peerUrl(1).toString();
+        workWith("ETCD_INITIAL_ADVERTISE_PEER_URLS", formerIsListed ? listed : "http://192.0.2.1:1");
+        restartWith("ETCD_INITIAL_ADVERTISE_PEER_URLS", formerIsListed ? "http://192.0.2.1:1" : listed);
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+
     @Test
     void check_unreadFileBesideRunningEtcd_isNoChange() {
-        runningSettings = Optional.of(nextStart().settings());
+        running = Optional.of(nextStart().settings());
         variables.clear();
         unreadableFiles = List.of(ConfigProblem.blocking("permission denied"));
 

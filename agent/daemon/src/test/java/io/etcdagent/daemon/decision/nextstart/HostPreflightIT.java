@@ -24,6 +24,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.TestPods;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.SystemTime;
@@ -293,6 +294,46 @@ final class HostPreflightIT {
         command = ETCD + " $DAEMON_ARGS";
 
         assertFindings();
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "--max-wals=5, 0, true",
+        "--force-new-cluster=false, 0, true",
+        "--force-new-cluster, 0, false",
+        "--max-wals=5, 1, false",
+        "--data-dir=/data/empty, 0, false",
+        "--initial-advertise-peer-urls=http://192.0.2.1:1, 0, false",
+        "'--listen-client-urls=https://127.0.0.1:1, --cert-file=/data/gone, --key-file=/data/gone', 0, false"
+    })
+    void check_invalidManifest_offersFormerOneOnlyIfItPasses(String formerFlags, int minorsBehind, boolean offered)
+            throws IOException {
+        Files.writeString(directory.resolve("last-good-manifest.yaml"), """
+                spec:
+                  hostNetwork: true
+                  containers:
+                  - name: etcd
+                    command: [etcd, --name=%s, --initial-advertise-peer-urls=%s, --data-dir=/data, %s]
+                    volumeMounts: [{name: data, mountPath: /data}]
+                  volumes: [{name: data, hostPath: {path: %s}}]
+                """.formatted(member.name(), member.peerUrl(), formerFlags, member.dataDirectory()));
+        EtcdSettings settings = EtcdSettings.of(Map.of("data-dir", member.dataDirectory().toString()), "", directory);
+        int minor = DataCheck.storedClusterVersion(settings).orElseThrow().minor() - minorsBehind;
+        MemberSetup.lastGoodFile(directory).write(new MemberSetup("salt", "3." + minor + ".0", Map.of()), "");
+        Path manifest = Files.writeString(directory.resolve("etcd.yaml"), "[");
+
+        PreflightReport report = new HostPreflight(
+                        () -> TestPods.readNextStart(manifest, directory),
+                        directory,
+                        Optional.empty(),
+                        List.of(),
+                        launcher,
+                        new CachedWalReader(LockTable.system(), System::nanoTime),
+                        new SystemTime())
+                .check(view);
+
+        assertEquals(offered, report.pod().orElseThrow().restorable(), report::toString);
+        assertEquals(offered, PreflightReport.remedies(report.findings()).contains("last-good-manifest"));
     }
 
     @Test

@@ -1,0 +1,32 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+final class UndoAdviceTest {
+
+    @ParameterizedTest
+    @CsvSource({
+        "file:ETCD_CERT_FILE, open /var/lib/etcd/member/snap/db: permission denied, false",
+        "ETCD_MAX_WALS, open /var/lib/etcd/member/snap/db: permission denied, false",
+        "unit:, open /var/lib/etcd/member/snap/db: permission denied, true",
+        "file:ETCD_DATA_DIR, open /var/lib/etcd/member/snap/db: permission denied, true",
+        "file:ETCD_CERT_FILE, bind: address already in use, false",
+        "file:ETCD_PEER_KEY_FILE, input/output error, false",
+        "ETCD_LISTEN_PEER_URLS, bind: address already in use, true",
+        "file:ETCD_CERT_FILE, tls: private key does not match public key, true"
+    })
+    void plan_etcdNamesCause_undoesOnlyRelatedChange(String item, String error, boolean undone) {
+        List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
+                .withLog("2026-11-27 01:00:00.000000 C | etcdmain: " + error)
+                .changed(new ConfigItem(item))
+                .steps();
+
+        assertEquals(undone, steps.get(0).purpose().startsWith("Undo"), steps::toString);
+    }
+}
