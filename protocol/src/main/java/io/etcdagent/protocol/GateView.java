@@ -35,11 +35,19 @@ public record GateView(
         @Nullable List<String> loss,
         @Nullable Boolean skipped) {
     /** Creates the result of a check that was not skipped. */
-    public GateView(String name, boolean hard, boolean passed, String evidence, @Nullable String remedy, List<NextStep> next,
-            boolean overridden, @Nullable RetryOption retryWith, @Nullable String causedBy, @Nullable List<String> loss) {
+    public GateView(
+            String name,
+            boolean hard,
+            boolean passed,
+            String evidence,
+            @Nullable String remedy,
+            List<NextStep> next,
+            boolean overridden,
+            @Nullable RetryOption retryWith,
+            @Nullable String causedBy,
+            @Nullable List<String> loss) {
         this(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, null);
     }
-
 
     /** Creates a result without next steps, a retry option or a cause. */
     public GateView(
@@ -62,11 +70,13 @@ public record GateView(
     }
 
     public GateView withNext(List<NextStep> steps) {
-        return new GateView(name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy, loss, skipped);
+        return new GateView(
+                name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy, loss, skipped);
     }
 
     public GateView withCause(GateId cause) {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName(), loss, skipped);
+        return new GateView(
+                name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName(), loss, skipped);
     }
 
     public GateView withoutCause() {
@@ -74,7 +84,8 @@ public record GateView(
     }
 
     public GateView withSkipped(boolean value) {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, value ? true : null);
+        return new GateView(
+                name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, value ? true : null);
     }
 
     public boolean wasSkipped() {
@@ -82,7 +93,8 @@ public record GateView(
     }
 
     public GateView withLoss(List<String> members) {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, members, skipped);
+        return new GateView(
+                name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, members, skipped);
     }
 
     /** Returns the result for a request that can override only the named gates. Any other failure is hard for it. */

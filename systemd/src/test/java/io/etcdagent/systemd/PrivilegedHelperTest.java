@@ -65,7 +65,7 @@ class PrivilegedHelperTest {
     @CsvSource({
         "start etcd.service, start --no-block -- etcd.service",
         "stop etcd.service, stop --no-block --job-mode=ignore-requirements -- etcd.service",
-"stop etcd-agent-rescue.timer, stop --no-block -- etcd-agent-rescue.timer",
+        "stop etcd-agent-rescue.timer, stop --no-block -- etcd-agent-rescue.timer",
         "reset-failed etcd-agent-hook@up.grade-1.service, reset-failed -- etcd-agent-hook@up.grade-1.service",
         "start etcd-agent-backup@rehearsal.service, start --no-block -- etcd-agent-backup@rehearsal.service",
         "restart etcd-agent-rescue.timer, restart -- etcd-agent-rescue.timer",

@@ -1,10 +1,10 @@
 package io.etcdagent.ctl;
 
-import java.time.Duration;
-import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.SshTransport;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.Optional;
 import java.util.Set;

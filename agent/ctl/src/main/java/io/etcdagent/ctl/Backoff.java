@@ -7,7 +7,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The delays between attempts to reach an agent. They double while its host does not accept a connection, because each
- * attempt counts against the rate limit of a firewall. Once the host is reached, only the agent is awaited, which is cheap.
+ * attempt counts against the rate limit of a firewall. Once the host is reached, only the agent is awaited, which is
+ * cheap.
  */
 final class Backoff {
 
@@ -24,7 +25,8 @@ final class Backoff {
      * @param failure null if the agent has closed a connection that worked
      */
     Duration next(@Nullable AgentException failure) {
-        if (!(failure instanceof AgentUnreachableException unreachable) || unreachable.reason().isOnAgentHost()) {
+        if (!(failure instanceof AgentUnreachableException unreachable)
+                || unreachable.reason().isOnAgentHost()) {
             delay = MIN_DELAY;
         } else if (delay.compareTo(MAX_DELAY) < 0) {
             delay = delay.multipliedBy(2);

@@ -1,6 +1,5 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
@@ -9,6 +8,7 @@ import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -90,7 +90,6 @@ final class EtcdAgentCtl {
 
     /** Closes the SSH logins after a signal. Null if there are none. */
     private @Nullable InterruptHook logoutHook;
-
 
     private @Nullable ParseResult parseResult;
 

@@ -194,7 +194,9 @@ final class HealthScreen {
     private void addChecks() {
         List<CheckView> checks = report.checks().stream()
                 .filter(check -> detail || check.state() == CheckState.WARNING)
-                .filter(check -> detail || isSkippedPreflight(check) || !(check.id().equals(CheckView.PREFLIGHT) && has(ReasonKind.DIAGNOSIS)))
+                .filter(check -> detail
+                        || isSkippedPreflight(check)
+                        || !(check.id().equals(CheckView.PREFLIGHT) && has(ReasonKind.DIAGNOSIS)))
                 .toList();
         if (checks.isEmpty()) {
             lines.addAll(detail ? List.of("", "No checks are enabled.") : List.of());
@@ -233,7 +235,9 @@ final class HealthScreen {
         }
     }
 
-    /** Returns whether a warning is that of a preflight which could not read the settings, and so counts no blockers. */
+    /**
+     * Returns whether a warning is that of a preflight which could not read the settings, and so counts no blockers.
+     */
     private static boolean isSkippedPreflight(CheckView warning) {
         Double blockers = warning.value();
         return warning.id().equals(CheckView.PREFLIGHT) && blockers != null && blockers == 0;

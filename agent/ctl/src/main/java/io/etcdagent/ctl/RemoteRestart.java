@@ -43,7 +43,8 @@ final class RemoteRestart {
                 .redirectOutput(Redirect.DISCARD)
                 .start();
         process.getOutputStream().close();
-        Notice refusal = Notice.of("Restart refused: the command cannot run on " + host.name() + ". Nothing was stopped.");
+        Notice refusal =
+                Notice.of("Restart refused: the command cannot run on " + host.name() + ". Nothing was stopped.");
         if (!process.waitFor(CHECK_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             process.destroy();
             throw CommandException.refused(refusal.withDetail("The dry run there timed out."), List.of());
@@ -60,7 +61,9 @@ final class RemoteRestart {
         throw CommandException.refused(refusal, List.of());
     }
 
-    /** Runs the restart with this process's input and output. It has no timeout, because the caller's command has none. */
+    /**
+     * Runs the restart with this process's input and output. It has no timeout, because the caller's command has none.
+     */
     ExitCode run(AgentHost host, Interruption interruption) throws CommandException, IOException, InterruptedException {
         ctl.terminal().printError(Color.BOLD.apply("On " + host.name() + ":"));
         // With a terminal, the command can prompt, and Ctrl-C goes to that host instead of this process.

@@ -17,12 +17,15 @@ class BackoffTest {
     void next_loginsFail_doublesUntilHostIsReached() {
         SshTransport closed = new SshTransport("ssh://localhost");
         closed.close();
-        AgentException failure = assertThrows(AgentException.class, new AgentClient(closed, Duration.ofSeconds(1))::health);
+        AgentException failure =
+                assertThrows(AgentException.class, new AgentClient(closed, Duration.ofSeconds(1))::health);
         Backoff backoff = new Backoff();
 
         assertEquals(
                 List.of(1L, 2L, 4L, 8L, 16L, 16L),
-                Stream.generate(() -> backoff.next(failure).toSeconds()).limit(6).toList());
+                Stream.generate(() -> backoff.next(failure).toSeconds())
+                        .limit(6)
+                        .toList());
         assertEquals(Duration.ofMillis(500), backoff.next(null));
     }
 }

@@ -84,7 +84,11 @@ final class Daemon implements AutoCloseable {
         ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
         host = new Agent.Host(
                 new NodeIdentity(
-                        NodeIdentity.readHostName(), version, unit.name(), platform.unitKind(config), unit.manualCommands()),
+                        NodeIdentity.readHostName(),
+                        version,
+                        unit.name(),
+                        platform.unitKind(config),
+                        unit.manualCommands()),
                 unit,
                 platform.createHooks(config, stateDirectory),
                 platform.createBackupHooks(config, stateDirectory, time),

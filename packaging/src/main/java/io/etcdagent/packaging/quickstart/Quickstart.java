@@ -21,8 +21,8 @@ import java.util.stream.Collectors;
 
 /**
  * Demonstrates the four main tasks: checking health, inspecting data, a rolling restart under write load, and the
- * recovery of a member whose disk was rolled back. Arguments: the image directory, the number of members, and optionally
- * "keep" to leave the cluster running. Exits with 0 only if no problem was found.
+ * recovery of a member whose disk was rolled back. Arguments: the image directory, the number of members, and
+ * optionally "keep" to leave the cluster running. Exits with 0 only if no problem was found.
  */
 final class Quickstart {
 

@@ -15,7 +15,9 @@ import org.jspecify.annotations.Nullable;
  */
 final class SshLogin {
 
-    /** The master runs in the background, where Ctrl-C does not reach it. It ends by itself if this process is killed. */
+    /**
+     * The master runs in the background, where Ctrl-C does not reach it. It ends by itself if this process is killed.
+     */
     private static final List<String> MASTER_OPTIONS = List.of(
             "-oControlMaster=auto", "-oControlPersist=1h", "-oServerAliveInterval=10", "-oServerAliveCountMax=3");
 

@@ -1,8 +1,6 @@
 package io.etcdagent.protocol.client;
 
 import io.etcdagent.protocol.ShellWords;
-import java.util.stream.Stream;
-import java.util.stream.Collectors;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.IOException;
 import java.io.InputStream;
@@ -13,6 +11,8 @@ import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Connects to the socket of a remote agent through the caller's own {@code ssh}, with its configuration, keys and
@@ -33,8 +33,9 @@ public final class SshTransport extends Transport {
             + StdioBridge.COMMAND + " 2>/dev/null && exit; }; exec etcd-agentctl " + StdioBridge.COMMAND + "'";
 
     /** Runs etcd-agentctl with the script's arguments on the host itself, whichever hosts its environment selects. */
-    private static final String CTL_SCRIPT = "unset ETCD_AGENTCTL_HOST; set -- etcd-agentctl \"$@\"; [ $(id -u) = 0 ] ||"
-            + " { sudo -n -l \"$@\" >/dev/null 2>&1 && exec sudo -n \"$@\"; }; exec \"$@\"";
+    private static final String CTL_SCRIPT =
+            "unset ETCD_AGENTCTL_HOST; set -- etcd-agentctl \"$@\"; [ $(id -u) = 0 ] ||"
+                    + " { sudo -n -l \"$@\" >/dev/null 2>&1 && exec sudo -n \"$@\"; }; exec \"$@\"";
 
     /** The time for answering ssh's prompts. A host that does not respond is bounded by ConnectTimeout. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofMinutes(1);

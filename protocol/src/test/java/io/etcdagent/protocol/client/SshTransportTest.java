@@ -1,8 +1,5 @@
 package io.etcdagent.protocol.client;
 
-import java.util.Map;
-import java.util.List;
-import java.nio.charset.StandardCharsets;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -11,10 +8,13 @@ import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -31,7 +31,8 @@ class SshTransportTest {
 
     /** Returns a transport whose ssh reports a master of the user's own, and runs the script for each session. */
     private SshTransport withScript(String address, String script) throws IOException {
-        Path program = Files.writeString(directory.resolve("ssh"), "#!/bin/sh\n[ \"$1\" != -O ] || exit 0\n" + script + "\n");
+        Path program =
+                Files.writeString(directory.resolve("ssh"), "#!/bin/sh\n[ \"$1\" != -O ] || exit 0\n" + script + "\n");
         Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwx------"));
         return new SshTransport(address, program.toString());
     }
@@ -102,16 +103,20 @@ class SshTransportTest {
 
     @Test
     void ctlProcess_shellCharactersAndHostVariable_runsLocalFormWithSameArguments() throws IOException {
-        for (Map.Entry<String, String> stub : Map.of("sudo", "exit 1", "etcd-agentctl", "printf '<%s>' \"$ETCD_AGENTCTL_HOST\" \"$@\"").entrySet()) {
+        for (Map.Entry<String, String> stub : Map.of(
+                        "sudo", "exit 1", "etcd-agentctl", "printf '<%s>' \"$ETCD_AGENTCTL_HOST\" \"$@\"")
+                .entrySet()) {
             Path file = Files.writeString(directory.resolve(stub.getKey()), "#!/bin/sh\n" + stub.getValue());
             Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwx------"));
         }
         SshTransport transport = withScript(
                 "ssh://e1", "for last; do :; done; ETCD_AGENTCTL_HOST=e2 PATH=" + directory + ":$PATH sh -c \"$last\"");
 
-        Process process = transport.ctlProcess(List.of("a 'b'", "", "$(id); *"), false).start();
+        Process process =
+                transport.ctlProcess(List.of("a 'b'", "", "$(id); *"), false).start();
 
-        assertEquals("<><a 'b'><><$(id); *>", new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8));
+        assertEquals(
+                "<><a 'b'><><$(id); *>", new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8));
     }
 
     @Test

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.backup;
 
-import io.etcdagent.daemon.observation.cluster.Symptom;
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
@@ -32,6 +31,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
@@ -548,13 +548,15 @@ public final class Backups implements AutoCloseable {
         if (view.localMember().filter(view::isDiverged).isPresent()) {
             throw new SnapshotException("The data of " + localNode.label()
                     + " differs from that of the other members. Take the backup on one of their hosts."
-                    + " To save its data anyway, run: etcd-agentctl snapshot suspect-" + localNode.member().hex() + ".db");
+                    + " To save its data anyway, run: etcd-agentctl snapshot suspect-"
+                    + localNode.member().hex() + ".db");
         }
         Backup backup;
         try {
             // After data loss or a divergence, an old backup may be the only copy of the lost writes.
             boolean deleteExpired = loss.equals(DataLoss.NONE)
-                    && view.findings().stream().noneMatch(finding -> finding.symptom() == Symptom.DIVERGED_WITHOUT_MAJORITY);
+                    && view.findings().stream()
+                            .noneMatch(finding -> finding.symptom() == Symptom.DIVERGED_WITHOUT_MAJORITY);
             // An empty name selects the local member. A learner of etcd 3.4 sends no snapshot.
             String source = view.localMember()
                     .filter(Member::learner)

@@ -100,11 +100,13 @@ public record ConfigReport(
         // A warning is not shown twice if the preflight quotes it.
         List<ConfigProblem> others = problems.stream()
                 .filter(problem -> problem.blocking()
-                        || preflight.findings().stream().noneMatch(finding -> finding.message().startsWith(problem.message())))
+                        || preflight.findings().stream()
+                                .noneMatch(finding -> finding.message().startsWith(problem.message())))
                 .toList();
-        return new ConfigReport(values, errors, config, discoveryResult, others).withProblems(preflight.findings().stream()
-                .map(finding -> new ConfigProblem(finding.blocksRestart(), finding.message(), finding.remedy()))
-                .toList());
+        return new ConfigReport(values, errors, config, discoveryResult, others)
+                .withProblems(preflight.findings().stream()
+                        .map(finding -> new ConfigProblem(finding.blocksRestart(), finding.message(), finding.remedy()))
+                        .toList());
     }
 
     private static String currentUser() {
@@ -224,7 +226,9 @@ public record ConfigReport(
     }
 
     private static void addRow(List<List<String>> rows, String name, Optional<? extends SourcedValue<?>> setting) {
-        setting.ifPresent(value -> rows.add(
-                List.of("etcd: " + name, value.certain() ? Redaction.redactUrls(String.valueOf(value.value())) : "unknown", value.source())));
+        setting.ifPresent(value -> rows.add(List.of(
+                "etcd: " + name,
+                value.certain() ? Redaction.redactUrls(String.valueOf(value.value())) : "unknown",
+                value.source())));
     }
 }

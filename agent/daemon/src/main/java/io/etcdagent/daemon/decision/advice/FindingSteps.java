@@ -161,8 +161,8 @@ public final class FindingSteps {
 
     /** Advises a snapshot of each member and no replacement, because any of them may have the only complete data. */
     private List<NextStep> saveAndCompare() {
-        NextStep compare = NextStep.manual(
-                "Replace no member. Start any that is down, then compare their data; see " + ManualCommands.RUNBOOK + "#a-members-data-differs");
+        NextStep compare = NextStep.manual("Replace no member. Start any that is down, then compare their data; see "
+                + ManualCommands.RUNBOOK + "#a-members-data-differs");
         Stream<NextStep> snapshots = finding.suspects(cluster).stream()
                 .map(id -> new NextStep(
                                 "To save the data of " + names(List.of(id)),

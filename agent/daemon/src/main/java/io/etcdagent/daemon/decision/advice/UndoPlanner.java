@@ -96,7 +96,8 @@ final class UndoPlanner {
 
     /** Returns the static pod if all changes are in its manifest. */
     private Optional<NextStart.Pod> changedPod() {
-        boolean inManifest = change.clues().items().stream().allMatch(item -> item.namingSetting().isEmpty());
+        boolean inManifest = change.clues().items().stream()
+                .allMatch(item -> item.namingSetting().isEmpty());
         return inManifest ? state.host().pod() : Optional.empty();
     }
 
@@ -167,7 +168,8 @@ final class UndoPlanner {
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
                     isDown() || gates.stop().isEmpty() || canRestartWithoutGates()
-                            ? Steps.restoreManifest(pod, state.host().node().host(), state.process() == ProcessState.SERVING)
+                            ? Steps.restoreManifest(
+                                    pod, state.host().node().host(), state.process() == ProcessState.SERVING)
                             : NextStep.manual(
                                     "Undo that change once the other members are healthy, because the kubelet then restarts etcd"));
         }

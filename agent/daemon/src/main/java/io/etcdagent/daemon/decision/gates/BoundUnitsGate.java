@@ -10,7 +10,8 @@ import java.util.stream.Collectors;
 
 /**
  * Refuses a stop of etcd that would take other units down. systemd stops a unit with {@code BindsTo=} whenever etcd
- * stops, and the agent has no permission to start it again. Units with {@code Requires=} or {@code PartOf=} keep running.
+ * stops, and the agent has no permission to start it again. Units with {@code Requires=} or {@code PartOf=} keep
+ * running.
  */
 public final class BoundUnitsGate {
 

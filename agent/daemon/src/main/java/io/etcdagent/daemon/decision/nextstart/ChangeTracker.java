@@ -208,9 +208,15 @@ public final class ChangeTracker {
         return !former.hasObsoleteFile(current, time.now());
     }
 
-    /** Returns whether the running etcd or its next start has force-new-cluster. However well it works, it is for one start. */
+    /**
+     * Returns whether the running etcd or its next start has force-new-cluster. However well it works, it is for one
+     * start.
+     */
     private static boolean mayForceNewCluster(NextStart nextStart) {
-        return nextStart.runningSettings().filter(ChangeTracker::forcesNewCluster).isPresent()
+        return nextStart
+                        .runningSettings()
+                        .filter(ChangeTracker::forcesNewCluster)
+                        .isPresent()
                 || !ForceNewClusterCheck.check(nextStart).isEmpty();
     }
 

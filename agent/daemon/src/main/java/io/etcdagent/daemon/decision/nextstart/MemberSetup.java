@@ -52,7 +52,12 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
      * @param expiry of a certificate or a CA file, in seconds since the epoch; null if there is none or it is unknown
      */
     @Json
-    public record Part(String item, String origin, String state, String digest, @Nullable Long expiry) {
+    public record Part(
+            String item,
+            String origin,
+            String state,
+            String digest,
+            @Nullable Long expiry) {
 
         private boolean isSameAs(Part other) {
             return state.equals(other.state) && digest.equals(other.digest);
@@ -156,7 +161,10 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
                                 ? SafeFiles.readAllBytes(file)
                                 : (size + " " + attributes.get("lastModifiedTime")).getBytes(StandardCharsets.UTF_8));
                 if (item.isCertificate() && size <= MAX_HASHED_BYTES) {
-                    expiry = CertificateFile.read(file).expiry().map(Instant::getEpochSecond).orElse(null);
+                    expiry = CertificateFile.read(file)
+                            .expiry()
+                            .map(Instant::getEpochSecond)
+                            .orElse(null);
                 }
             }
         } catch (IOException e) {
@@ -174,14 +182,18 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     /** Returns settings that consist of one printable setting, as far as its value was saved. */
     EtcdSettings recall(String name) {
         Part part = parts.get(ConfigItem.setting(name).key());
-        return EtcdSettings.of(part == null ? Map.of() : Map.of(name, part.state().replace("\"", "")), "", Path.of("/"));
+        return EtcdSettings.of(
+                part == null ? Map.of() : Map.of(name, part.state().replace("\"", "")), "", Path.of("/"));
     }
 
-    /** Returns whether a file that a later setup has replaced has since expired or been deleted. Blocks on the files. */
+    /**
+     * Returns whether a file that a later setup has replaced has since expired or been deleted. Blocks on the files.
+     */
     boolean hasObsoleteFile(MemberSetup later, Instant now) {
         for (Part before : parts.values()) {
             Part after = later.parts.get(before.item());
-            if (new ConfigItem(before.item()).namingSetting().isEmpty() || before.digest().isEmpty()) {
+            if (new ConfigItem(before.item()).namingSetting().isEmpty()
+                    || before.digest().isEmpty()) {
                 continue;
             }
             Long expiry = before.expiry();

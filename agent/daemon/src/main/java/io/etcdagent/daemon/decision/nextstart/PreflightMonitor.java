@@ -184,7 +184,8 @@ public final class PreflightMonitor implements AutoCloseable {
                         .anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA
                                 || finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED);
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
-        List<PreflightFinding> problems = blockers.isEmpty() ? report.unreadableSettings().stream().toList() : blockers;
+        List<PreflightFinding> problems =
+                blockers.isEmpty() ? report.unreadableSettings().stream().toList() : blockers;
         if (problems.isEmpty()) {
             state = report.isPartial() ? CheckState.UNKNOWN : CheckState.OK;
         }

@@ -74,12 +74,17 @@ public record PreflightReport(
 
     /** Returns whether a part of the check was skipped, so that the absence of blockers does not mean "ok". */
     public boolean isPartial() {
-        return pod.isPresent() || has(Kind.NOT_CHECKED) || has(Kind.SETTINGS_UNREADABLE) || has(Kind.HOST_COMMAND_UNUSABLE);
+        return pod.isPresent()
+                || has(Kind.NOT_CHECKED)
+                || has(Kind.SETTINGS_UNREADABLE)
+                || has(Kind.HOST_COMMAND_UNUSABLE);
     }
 
     /** Returns the finding about the first settings file that the agent cannot read. */
     public Optional<PreflightFinding> unreadableSettings() {
-        return findings.stream().filter(finding -> finding.kind() == Kind.SETTINGS_UNREADABLE).findFirst();
+        return findings.stream()
+                .filter(finding -> finding.kind() == Kind.SETTINGS_UNREADABLE)
+                .findFirst();
     }
 
     public boolean has(Kind kind) {

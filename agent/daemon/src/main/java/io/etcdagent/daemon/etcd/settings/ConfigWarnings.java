@@ -88,7 +88,9 @@ public final class ConfigWarnings {
     }
 
     private static String formatValue(EtcdSettings settings, String name) {
-        return settings.get(name).map(setting -> "'" + Redaction.redactValue(setting.value()) + "'").orElse("unset");
+        return settings.get(name)
+                .map(setting -> "'" + Redaction.redactValue(setting.value()) + "'")
+                .orElse("unset");
     }
 
     /** Checks the member's addresses and TLS settings without contacting other hosts. */

@@ -84,7 +84,8 @@ public record LastRun(String program, List<String> files, Map<String, String> va
                 .forEach(name -> current.put(
                         EtcdSettings.variable(name),
                         settings.get(name).orElseThrow().value()));
-        ETCDCTL_VARIABLES.forEach(name -> command.variable(name).ifPresent(value -> current.put(name, Redaction.dropOverrun(value.value()))));
+        ETCDCTL_VARIABLES.forEach(name ->
+                command.variable(name).ifPresent(value -> current.put(name, Redaction.dropOverrun(value.value()))));
         return new LastRun(
                 program,
                 files,

@@ -119,7 +119,10 @@ final class PodDiscovery {
     }
 
     static NextStart toNextStart(
-            PodManifest manifest, NextStart.Pod pod, Optional<EtcdSettings> runningSettings, List<ConfigProblem> errors) {
+            PodManifest manifest,
+            NextStart.Pod pod,
+            Optional<EtcdSettings> runningSettings,
+            List<ConfigProblem> errors) {
         return new NextStart(
                 NAME,
                 manifest.command(),

@@ -24,7 +24,9 @@ public final class Redaction {
     /** Matches the start of an assignment, but not a member in initial-cluster. */
     private static final String ASSIGNMENT = "[A-Z][A-Z0-9_]*+=(?!(?:http|unix)s?://)";
 
-    /** Matches from a line break inside a list item, a comment line, or an assignment. A list may have an item per line. */
+    /**
+     * Matches from a line break inside a list item, a comment line, or an assignment. A list may have an item per line.
+     */
     private static final Pattern OVERRUN =
             Pattern.compile("(?s)(?:(?<=[^,\\s])\\h*+\\R\\s*+[^,]|\\R\\h*+#|\\s" + ASSIGNMENT + ").*");
 

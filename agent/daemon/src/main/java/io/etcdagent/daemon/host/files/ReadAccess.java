@@ -38,7 +38,8 @@ public final class ReadAccess {
     public static Denial explainDenial(Path file) {
         String user = System.getProperty("user.name", "?");
         // An ACL is preferred, because an upgrade of etcd's package may reset the group.
-        return explainDenial(file, user, !Files.exists(Path.of("/usr/bin/setfacl")) && hasGroup(Path.of("/proc/self"), user));
+        return explainDenial(
+                file, user, !Files.exists(Path.of("/usr/bin/setfacl")) && hasGroup(Path.of("/proc/self"), user));
     }
 
     /**
@@ -54,7 +55,9 @@ public final class ReadAccess {
         for (Path name : absolute) {
             if (!isControlledByRoot(directory) || Files.isSymbolicLink(directory.resolve(name))) {
                 // A command that root runs on this path could be redirected to any other file.
-                return new Denial(reason, "Check where the path leads before you grant access: namei -l " + ShellWords.quote(absolute));
+                return new Denial(
+                        reason,
+                        "Check where the path leads before you grant access: namei -l " + ShellWords.quote(absolute));
             }
             if (!Files.isExecutable(directory)) {
                 return new Denial(
@@ -70,12 +73,16 @@ public final class ReadAccess {
         String quoted = ShellWords.quote(path);
         return useGroup && path.normalize().startsWith("/etc") && isControlledByRoot(path) && hasGroup(path, "root")
                 ? "To grant access: chgrp " + user + " " + quoted + " && chmod g+" + permissions + " " + quoted
-                : "To grant access, install the acl package and run: setfacl -m u:" + user + ":" + permissions + " " + quoted;
+                : "To grant access, install the acl package and run: setfacl -m u:" + user + ":" + permissions + " "
+                        + quoted;
     }
 
     private static boolean hasGroup(Path path, String group) {
         try {
-            return Files.readAttributes(path, PosixFileAttributes.class).group().getName().equals(group);
+            return Files.readAttributes(path, PosixFileAttributes.class)
+                    .group()
+                    .getName()
+                    .equals(group);
         } catch (IOException e) {
             return false;
         }

@@ -24,7 +24,8 @@ public interface EtcdUnit {
     default void checkControl() throws UnitException {}
 
     /**
-     * Stops etcd and waits until all its processes have exited. Other units keep running, except the {@link #boundUnits}.
+     * Stops etcd and waits until all its processes have exited. Other units keep running, except the {@link
+     * #boundUnits}.
      *
      * @throws UnitException if the stop fails or a process remains after the timeout
      */

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.host.systemd;
 
-import java.util.ArrayList;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.WireEnum;
@@ -17,6 +16,7 @@ import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
@@ -142,7 +142,8 @@ public final class SystemdUnit implements EtcdUnit {
 
     @Override
     public List<String> boundUnits() throws UnitException {
-        String boundBy = ServiceProperties.read(systemctl, unit, List.of("BoundBy")).get("BoundBy");
+        String boundBy =
+                ServiceProperties.read(systemctl, unit, List.of("BoundBy")).get("BoundBy");
         // systemctl quotes a name that has a backslash, and doubles the backslash.
         String names = boundBy.replace("\"", "").replace("\\\\", "\\");
         List<String> running = new ArrayList<>();
@@ -156,7 +157,8 @@ public final class SystemdUnit implements EtcdUnit {
 
     private boolean mayBeRunning(String name) throws UnitException {
         try {
-            String state = ServiceProperties.read(systemctl, new UnitName(name), List.of("ActiveState")).get("ActiveState");
+            String state = ServiceProperties.read(systemctl, new UnitName(name), List.of("ActiveState"))
+                    .get("ActiveState");
             return !Set.of("inactive", "failed", "deactivating").contains(state);
         } catch (IllegalArgumentException ignored) {
             // A type of unit that the agent does not query, such as a swap area.

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.KvHash;
@@ -259,10 +259,12 @@ public final class DivergenceDetector implements AutoCloseable {
                     break;
                 }
                 if (relation == Relation.DIFFERENT) {
-                    differentPairs.add(Set.of(first.member().id(), member.member().id()));
+                    differentPairs.add(
+                            Set.of(first.member().id(), member.member().id()));
                 }
             }
-            byFirst.computeIfAbsent(representative, key -> new ArrayList<>()).add(member.member().id());
+            byFirst.computeIfAbsent(representative, key -> new ArrayList<>())
+                    .add(member.member().id());
         }
         List<Group> groups = byFirst.values().stream().map(Group::new).toList();
         if (groups.size() > 1 && differentPairs.isEmpty()) {
@@ -272,7 +274,8 @@ public final class DivergenceDetector implements AutoCloseable {
         return groups.stream()
                 .filter(group -> majority == null
                         || group.equals(majority)
-                        || differentPairs.contains(Set.of(group.members().get(0), majority.members().get(0))))
+                        || differentPairs.contains(Set.of(
+                                group.members().get(0), majority.members().get(0))))
                 .toList();
     }
 
@@ -319,7 +322,8 @@ public final class DivergenceDetector implements AutoCloseable {
                 || !status.clusterId().equals(probed.clusterId())
                 || status.raftTerm() != probed.raftTerm()) {
             throw new EtcdException(
-                    EtcdException.Kind.REFUSED, "the state of " + member.member().label() + " has changed");
+                    EtcdException.Kind.REFUSED,
+                    "the state of " + member.member().label() + " has changed");
         }
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.membership;
 
-import java.util.ArrayList;
 import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -20,6 +19,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -44,12 +44,12 @@ abstract class MembershipOperation extends ResumableOperation {
     @Override
     protected final List<GateView> checkGates(GateStage stage) {
         return checkGates(stage, collect(stage));
-}
+    }
 
-private List<GateView> checkGates(GateStage stage, GateInput input) {
-List<GateView> gates = new ArrayList<>(evaluate(input, stage.overrides()));
-services.gates().checkBoundUnits(stage).ifPresent(gates::add);
-return gates;
+    private List<GateView> checkGates(GateStage stage, GateInput input) {
+        List<GateView> gates = new ArrayList<>(evaluate(input, stage.overrides()));
+        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        return gates;
     }
 
     /** A disruption record of the affected member does not block the operation. */

@@ -165,7 +165,7 @@ final class JoinGateCheck {
                 Optional.of(stage).filter(GateStage::holdsLock).map(services.gates()::readLock),
                 stage.overrides()));
         gates.add(slowChecks.preflight());
-services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
         gates.add(verdict.check(local, gates, request));
         return new Evaluation(
                 host,

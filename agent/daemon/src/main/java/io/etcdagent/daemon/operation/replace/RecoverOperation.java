@@ -178,7 +178,7 @@ public final class RecoverOperation extends MemberReplacement {
                 input.manualCommands());
         List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
         gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER, stage.overrides()));
-services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
         if (input.configuredMember().isPresent()) {
             gates.add(verdict.check(input.configuredMember().get(), gates, run.request()));
         }

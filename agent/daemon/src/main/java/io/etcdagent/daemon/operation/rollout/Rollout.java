@@ -403,7 +403,9 @@ public record Rollout(
             RolloutMemberView member, RolloutMemberState state, OperationView operation, String now) {
         Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
         // An agent of 0.3.0 rejects a stored rollout that has the field "skipped".
-        List<GateView> gates = restrictOverrides(operation.gates()).stream().filter(gate -> !gate.wasSkipped()).toList();
+        List<GateView> gates = restrictOverrides(operation.gates()).stream()
+                .filter(gate -> !gate.wasSkipped())
+                .toList();
         return withState(member, state, new Progress(operation.phase(), notice, gates, operation.dbSize()), now);
     }
 

@@ -237,7 +237,8 @@ public final class EvidenceFixture {
     }
 
     EvidenceFixture changed(ConfigItem item) {
-        cluster.finding(Finding.of(Symptom.CHANGED, ClusterFixture.id(1), 0).withClues(Finding.Clues.of(List.of(item))));
+        cluster.finding(
+                Finding.of(Symptom.CHANGED, ClusterFixture.id(1), 0).withClues(Finding.Clues.of(List.of(item))));
         return this;
     }
 

@@ -22,7 +22,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Runs the steps for a kubeadm host in a shell, on real files. The programs that control processes only record their calls. */
+/**
+ * Runs the steps for a kubeadm host in a shell, on real files. The programs that control processes only record their
+ * calls.
+ */
 final class PastedStepsTest {
 
     private static final NextStart.Pod POD = new NextStart.Pod(
@@ -36,7 +39,8 @@ final class PastedStepsTest {
 
     @BeforeEach
     void createHost() throws IOException {
-        manifest = Files.createDirectories(root.resolve("etc/kubernetes/manifests")).resolve("etcd.yaml");
+        manifest = Files.createDirectories(root.resolve("etc/kubernetes/manifests"))
+                .resolve("etcd.yaml");
         data = Files.createDirectories(root.resolve("var/lib/etcd/member"));
         Files.writeString(manifest, "edit");
         Files.writeString(data.resolve("db"), "keys");
@@ -45,14 +49,21 @@ final class PastedStepsTest {
     }
 
     private void paste(String host, String command) {
-        Commands.run(List.of("sh", "-c", """
+        Commands.run(List.of(
+                "sh",
+                "-c",
+                """
                 root=$1 host=$2
                 uname() { echo "$host"; }
                 systemctl() { echo "systemctl $*" >>"$root/calls"; }
                 pkill() { echo "pkill $*" >>"$root/calls"; }
                 kubeadm() { echo "kubeadm $*" >>"$root/calls"; }
                 eval "$3" || true
-                """, "sh", root.toString(), host, command.replaceAll(" (/etc/|/var/lib/)", " " + root + "$1")));
+                """,
+                "sh",
+                root.toString(),
+                host,
+                command.replaceAll(" (/etc/|/var/lib/)", " " + root + "$1")));
     }
 
     /** Returns all files with their content, including the recorded calls. */
@@ -89,13 +100,16 @@ final class PastedStepsTest {
     }
 
     private static EvidenceFixture withoutManifest(NextStart.Pod pod) {
-        return EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, StaticPod.NO_MANIFEST, "success", 0, 0))
+        return EvidenceFixture.down(
+                        3, EvidenceFixture.unit(ActiveState.INACTIVE, StaticPod.NO_MANIFEST, "success", 0, 0))
                 .staticPod(pod);
     }
 
     @Test
     void restore_formerManifestFailsPreflight_isNotOffered() {
-        String steps = List.of(withEditedManifest(POD).steps(), withoutManifest(POD).steps()).toString();
+        String steps = List.of(
+                        withEditedManifest(POD).steps(), withoutManifest(POD).steps())
+                .toString();
 
         assertFalse(steps.contains("last-good") || steps.contains("Undo"), steps);
     }
@@ -153,11 +167,15 @@ final class PastedStepsTest {
     @Test
     void etcdctl_otherUserRunsProcessesNamedEtcd_isNotTakenFromThem() {
         String command = findCommand(
-                EvidenceFixture.of(3).cluster(cluster -> cluster.alarm(2, "CORRUPT")).staticPod(POD), "/etcdctl");
+                EvidenceFixture.of(3)
+                        .cluster(cluster -> cluster.alarm(2, "CORRUPT"))
+                        .staticPod(POD),
+                "/etcdctl");
         String program = command.substring(command.indexOf("/proc/"), command.indexOf("/etcdctl"));
 
         // A shell and its subshell take the name, and live until their output is closed.
-        List<String> lines = Commands.run(List.of("sh", "-c", """
+        List<String> lines =
+                Commands.run(List.of("sh", "-c", """
                 [ "$(id -u)" != 0 ] || unprivileged='setpriv --reuid 65534'
                 $unprivileged sh -c 'printf etcd >/proc/self/comm; while echo $$; do :; done & wait' |
                     { read -r pid; cat "/proc/$pid/comm"; echo "$pid"; eval "echo $1"; }

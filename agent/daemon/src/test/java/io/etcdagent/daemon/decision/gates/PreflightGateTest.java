@@ -1,17 +1,17 @@
 package io.etcdagent.daemon.decision.gates;
 
-import java.util.List;
-import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.json.Messages;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.StartSafety;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.json.Messages;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
@@ -20,7 +20,12 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 final class PreflightGateTest {
     @ParameterizedTest
-    @CsvSource({"NOT_CHECKED, true", "SETTINGS_UNREADABLE, true", "HOST_COMMAND_UNUSABLE, true", "IGNORED_SETTINGS, false"})
+    @CsvSource({
+        "NOT_CHECKED, true",
+        "SETTINGS_UNREADABLE, true",
+        "HOST_COMMAND_UNUSABLE, true",
+        "IGNORED_SETTINGS, false"
+    })
     void check_partialPreflight_passesAsSkipped(Kind kind, boolean skipped) {
         PreflightReport report = new PreflightReport(List.of(new PreflightFinding(kind, "Problem.", "Remedy")));
 
@@ -33,7 +38,6 @@ final class PreflightGateTest {
             assertEquals(skipped, Messages.toJson(gate).contains("skipped"));
         }
     }
-
 
     @ParameterizedTest
     @CsvSource({

@@ -216,7 +216,8 @@ final class ChangeTrackerTest {
         Files.writeString(directory.resolve("last-good.json"), """
                 {"version": 1, "salt": "s", "etcdVersion": "%s", "parts": {"ETCD_FORCE_NEW_CLUSTER":
                   {"item": "ETCD_FORCE_NEW_CLUSTER", "origin": "etcd.env", "state": "\\"%s\\"", "digest": "00"}}}
-                """.formatted(WELL.statuses().findFirst().orElseThrow().version(), forced));
+                """.formatted(
+                        WELL.statuses().findFirst().orElseThrow().version(), forced));
         restartAgent();
 
         assertEquals(used, !check(DOWN, ActiveState.FAILED).isEmpty());
@@ -239,14 +240,18 @@ final class ChangeTrackerTest {
         restartWith("ETCD_FEATURE_GATES", "New=true");
         ClusterFixture cluster = ClusterFixture.withLeader(3, 2).unreachable(1);
 
-        assertEquals(2, check(cluster.version(2, "3.9.0").cluster(), ActiveState.FAILED).size());
+        assertEquals(
+                2,
+                check(cluster.version(2, "3.9.0").cluster(), ActiveState.FAILED).size());
         assertEquals(List.of(), check(cluster.version(3, "3.9.0").cluster(), ActiveState.FAILED));
         assertEquals(List.of(), check(cluster.unreachable(2).unreachable(3).cluster(), ActiveState.FAILED));
     }
 
     @Test
     void check_replacedCertificate_isSuspectUntilFormerOneExpires() throws IOException {
-        Path issued = TestCertificates.create(directory).issue("m1", List.of("DNS:m1")).certificate();
+        Path issued = TestCertificates.create(directory)
+                .issue("m1", List.of("DNS:m1"))
+                .certificate();
         workWith("ETCD_CERT_FILE", issued.toString());
         Files.writeString(issued, "new");
         restartAgent();

@@ -316,8 +316,10 @@ final class HostPreflightIT {
                     command: [etcd, --name=%s, --initial-advertise-peer-urls=%s, --data-dir=/data, %s]
                     volumeMounts: [{name: data, mountPath: /data}]
                   volumes: [{name: data, hostPath: {path: %s}}]
-                """.formatted(member.name(), member.peerUrl(), formerFlags, member.dataDirectory()));
-        EtcdSettings settings = EtcdSettings.of(Map.of("data-dir", member.dataDirectory().toString()), "", directory);
+                """.formatted(
+                        member.name(), member.peerUrl(), formerFlags, member.dataDirectory()));
+        EtcdSettings settings =
+                EtcdSettings.of(Map.of("data-dir", member.dataDirectory().toString()), "", directory);
         int minor = DataCheck.storedClusterVersion(settings).orElseThrow().minor() - minorsBehind;
         MemberSetup.lastGoodFile(directory).write(new MemberSetup("salt", "3." + minor + ".0", Map.of()), "");
         Path manifest = Files.writeString(directory.resolve("etcd.yaml"), "[");

@@ -39,13 +39,15 @@ final class StartSafetyTest {
                 new PreflightFinding(Kind.SETTINGS_REJECTED, "Rejected.", List.of())));
 
         assertEquals(
-                new StartVerdict(true, true, "Rejected. Unknown.", List.of()), StartSafety.judge(report, Optional.empty()));
+                new StartVerdict(true, true, "Rejected. Unknown.", List.of()),
+                StartSafety.judge(report, Optional.empty()));
     }
 
     @Test
     void judge_uniqueWrites_forbidStartOnlyIfCertain() {
         assertEquals(
-                new StartVerdict(false, false, "Unique writes.", List.of()), judge(WITH_QUORUM, Data.USABLE, Level.CERTAIN));
+                new StartVerdict(false, false, "Unique writes.", List.of()),
+                judge(WITH_QUORUM, Data.USABLE, Level.CERTAIN));
         assertTrue(judge(WITH_QUORUM, Data.USABLE, Level.POSSIBLE).safe());
     }
 

@@ -25,7 +25,8 @@ class ReadAccessTest {
         assertEquals(
                 "To grant access: chgrp etcd /etc/passwd && chmod g+r /etc/passwd",
                 ReadAccess.explainDenial(Path.of("/etc/passwd"), "etcd", true).remedy());
-        assertTrue(ReadAccess.explainDenial(Path.of("/usr"), "etcd", true).remedy().endsWith("setfacl -m u:etcd:rx /usr"));
+        assertTrue(
+                ReadAccess.explainDenial(Path.of("/usr"), "etcd", true).remedy().endsWith("setfacl -m u:etcd:rx /usr"));
     }
 
     @Test

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.params.provider.CsvSource;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -26,8 +23,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Makes a real member skip entries, as etcd 3.5.0 to 3.5.2 could after a crash (etcd-io/etcd#13766). */
@@ -117,7 +117,9 @@ class DivergenceDetectorIT {
                                 new DivergenceDetector.Saved(
                                         leader.status(TIMEOUT).clusterId().hex(),
                                         List.of(new MemberId(complete.id()).hex()),
-                                        followers.stream().map(member -> new MemberId(member.id()).hex()).toList()),
+                                        followers.stream()
+                                                .map(member -> new MemberId(member.id()).hex())
+                                                .toList()),
                                 "");
             }
 
