@@ -1312,6 +1312,9 @@ components:
         - no-quorum
         - data-source
         - intact-data
+        - same-cluster
+        - agent-admitted
+        - not-rebuilt
         - loss-accepted
         - host-lost
         - nospace-active
@@ -1523,6 +1526,8 @@ components:
             the request must name all members and a `backup`.
           items: { type: string, maxLength: 500 }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data. For a stop with `acceptLoss`, the backup that the caller has verified with the dry run of a rebuild." }
+        step: { $ref: "#/components/schemas/RebuildStep", description: "For rebuild, the part to run. Defaults to all of it." }
+        contents: { $ref: "#/components/schemas/SourceContents", description: "For the step check-join, what the source has reported." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
         targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: The etcd release that the hook is to install. It is passed as the hook's argument. }
@@ -1702,6 +1707,55 @@ components:
         unappliedWrites: { type: integer, format: int64, description: "The committed writes that are only in the member's WAL, which a rebuild loses." }
         clientUrls: { type: array, items: { type: string }, description: "Those that the member list has for this host, loopback addresses last." }
         rebuiltFromRevision: { type: integer, format: int64, description: "If this host's member serves in a cluster that a rebuild has created, the revision of that rebuild's source." }
+        details: { $ref: "#/components/schemas/SourceDetails", description: Absent for an agent before 0.4.0. }
+
+    SourceDetails:
+      description: The state of a host before a rebuild. Whether the host can restore its source now is a matter of the gates.
+      type: object
+      required: [condition, memberRevision, latestBackupRevision, bumpsRevision, committed]
+      properties:
+        condition: { $ref: "#/components/schemas/SourceCondition" }
+        contents: { $ref: "#/components/schemas/SourceContents", description: Absent if the source cannot be read. }
+        memberRevision: { type: integer, format: int64, description: "The revision of the member's own data, or 0 if that cannot be read." }
+        latestBackup: { type: string, description: The path of the latest readable backup on this host. }
+        latestBackupRevision: { type: integer, format: int64, description: "The revision of that backup, or 0." }
+        bumpsRevision: { type: boolean, description: Whether the restore tool can make watch clients resynchronize by themselves. }
+        stoppedFor: { type: string, description: "If etcd is kept from starting for a rebuild elsewhere, the name of that rebuild's member." }
+        committed: { type: boolean, description: Whether an unfinished rebuild on this host may be past its point of no return. }
+
+    SourceCondition:
+      description: The condition of the member's data or of the backup. An unreadable file may well be intact.
+      type: string
+      x-extensible-enum: [intact, missing, corrupt, unreadable]
+
+    SourceContents:
+      description: What another host must know about the source of a rebuild to tell whether it could join the new cluster.
+      type: object
+      required: [bytes, mayShrink, authentication, users]
+      properties:
+        bytes: { type: integer, format: int64, description: The size of the database. }
+        mayShrink: { type: boolean, description: Whether the preparation may still reduce that size. }
+        etcdVersion: { type: string, description: "The version that the new cluster will run, if it is known." }
+        authentication: { type: boolean, description: Whether authentication is enabled in the data. }
+        users: { type: array, items: { $ref: "#/components/schemas/UserDigest" }, description: "At most 200, and those with the role root first." }
+
+    UserDigest:
+      description: A user of etcd, in a form that can only be compared.
+      type: object
+      required: [name, password, root]
+      properties:
+        name: { type: string, description: A digest of the name. }
+        password: { type: string, description: "A digest of etcd's salted hash." }
+        root: { type: boolean, description: Whether the user has the role root. }
+
+    RebuildStep:
+      description: >-
+        A part of a rebuild on several hosts. `check-join` is a dry run on each other host, with the source's `contents`.
+        `prepare` stages and tests a backup while etcd runs. After a `stop` with `acceptLoss` and the source's name in
+        `member` on each other host, `commit` rebuilds with what was prepared. To go back, request `release` or
+        `release-and-start` with the old `cluster`, first of the source, which refuses if it has been rebuilt.
+      type: string
+      x-extensible-enum: [check-join, prepare, commit, release, release-and-start]
 
     OperationsView:
       type: object

@@ -54,7 +54,12 @@ public enum GateId implements WireEnum {
     PEER_CONNECTIVITY("The member can make new connections to its peers, and they are stable.", RESTART, STOP, START),
     NO_BOUND_UNITS(
             "No running unit has BindsTo= on etcd. If you override this, start those units again yourself.",
-            RESTART, STOP, RECOVER, JOIN, REBUILD, LEAVE),
+            RESTART,
+            STOP,
+            RECOVER,
+            JOIN,
+            REBUILD,
+            LEAVE),
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
     PREFLIGHT(
@@ -95,6 +100,12 @@ public enum GateId implements WireEnum {
     NO_QUORUM,
     DATA_SOURCE,
     INTACT_DATA("The data for the new cluster is not corrupt.", REBUILD),
+    SAME_CLUSTER("The backup is of this cluster, judging by the IDs and the peer URLs of its members.", REBUILD),
+    AGENT_ADMITTED("The restored users include that of this agent, with its present password.", REBUILD),
+    NOT_REBUILT(
+            "The rebuild for which a member was stopped has not happened. Override this only if that rebuild's host will never run a new cluster.",
+            START,
+            REBUILD),
 
     // Before data is given up
     LOSS_ACCEPTED,

@@ -91,6 +91,12 @@ public record NextStep(
         return new NextStep("", command);
     }
 
+    /** Returns the step that remains after a rebuild whose restore tool cannot bump the revision. */
+    public static NextStep restartWatchClients() {
+        return manual(
+                "Restart all watch clients, which may otherwise miss changes: kube-apiserver, all controllers and kubelets, Calico, Vitess, APISIX and the like");
+    }
+
     /** Returns a step that has no command. */
     public static NextStep manual(String action) {
         return new NextStep(action, null, null, null);
@@ -140,7 +146,10 @@ public record NextStep(
             return purpose + ": " + command;
         }
         String where = target.describe();
-        return (purpose.isEmpty() ? "On " + where + ", run" : purpose + ", run on " + where) + ": " + command;
+        if (purpose.isEmpty()) {
+            return "On " + where + ", run: " + command;
+        }
+        return purpose + (purpose.endsWith("then run") ? " on " : ", run on ") + where + ": " + command;
     }
 
     /** Returns the steps as one line without a final period. */

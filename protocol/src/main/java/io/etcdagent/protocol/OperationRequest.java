@@ -4,6 +4,7 @@ import io.avaje.jsonb.Json;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -18,13 +19,16 @@ import org.jspecify.annotations.Nullable;
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
- * @param cluster the expected ID of the cluster to join, in hexadecimal
+ * @param cluster the expected ID of the cluster to join, in hexadecimal. For a release, that of the old cluster
  * @param backup the name or path of the backup to rebuild from. Defaults to the member's data. For a stop, the
  *     verified backup that another host is about to restore
- * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace
+ * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace. For a stop with
+ *     {@code acceptLoss}, the name of the member on whose host the rebuild runs
  * @param endpoint the client URL of a voter of the cluster to join
  * @param targetVersion the etcd version to install, which is passed to the hook as its argument
  * @param acceptLoss the names of the members whose data the operator gives up. See {@link GateView#loss}
+ * @param step the part of a rebuild to run, or null for all of it
+ * @param contents for {@link RebuildStep#CHECK_JOIN}, what the source has reported
  */
 @Json
 public record OperationRequest(
@@ -42,7 +46,9 @@ public record OperationRequest(
         @Nullable String member,
         @Nullable String endpoint,
         @Nullable String targetVersion,
-        @Nullable List<String> acceptLoss) {
+        @Nullable List<String> acceptLoss,
+        @Nullable RebuildStep step,
+        @Nullable SourceContents contents) {
 
     /** The hook that reboots the host. */
     public static final String REBOOT = "reboot";
@@ -125,6 +131,28 @@ public record OperationRequest(
         return copy(builder -> builder.acceptLoss = value);
     }
 
+    public OperationRequest withStep(@Nullable RebuildStep value) {
+        return copy(builder -> builder.step = value);
+    }
+
+    public OperationRequest withContents(@Nullable SourceContents value) {
+        return copy(builder -> builder.contents = value);
+    }
+
+    /**
+     * Returns a request of another kind with the reason, the settle time, and those overrides that apply to that kind.
+     */
+    public OperationRequest derive(OperationKind otherKind) {
+        List<String> applicable = Stream.ofNullable(overrides)
+                .flatMap(List::stream)
+                .filter(GateId.overridableNames(otherKind)::contains)
+                .toList();
+        return of(otherKind)
+                .withReason(reason)
+                .withSettleSeconds(settleSeconds)
+                .withOverrides(applicable.isEmpty() ? null : applicable);
+    }
+
     private OperationRequest copy(Consumer<Builder> change) {
         Builder builder = Builder.from(this);
         change.accept(builder);
@@ -148,6 +176,8 @@ public record OperationRequest(
         private @Nullable String endpoint;
         private @Nullable String targetVersion;
         private @Nullable List<String> acceptLoss;
+        private @Nullable RebuildStep step;
+        private @Nullable SourceContents contents;
 
         Builder(OperationKind kind) {
             this.kind = kind;
@@ -169,6 +199,8 @@ public record OperationRequest(
             builder.endpoint = request.endpoint;
             builder.targetVersion = request.targetVersion;
             builder.acceptLoss = request.acceptLoss;
+            builder.step = request.step;
+            builder.contents = request.contents;
             return builder;
         }
 
@@ -188,7 +220,9 @@ public record OperationRequest(
                     member,
                     endpoint,
                     targetVersion,
-                    acceptLoss);
+                    acceptLoss,
+                    step,
+                    contents);
         }
     }
 }

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param notice the structured form of the message, once the operation has finished
  * @param targetCluster for a join, the hexadecimal ID of the cluster at the requested endpoint
  * @param skipped whether the operation succeeded without changes because none were needed
- * @param source for the dry run of a rebuild, the data that it would use
+ * @param source for the dry run or the preparation of a rebuild, the data that it would use
  */
 @Json
 public record OperationView(
@@ -66,13 +66,15 @@ public record OperationView(
      * @param clientUrls those that the member list has for this host, loopback addresses last
      * @param rebuiltFromRevision if this host's member serves in a cluster that a rebuild has created, the revision of
      *     that rebuild's source
+     * @param details null for an agent before 0.4.0
      */
     @Json
     public record SourceView(
             long revision,
             long unappliedWrites,
             List<String> clientUrls,
-            @Nullable Long rebuiltFromRevision) {}
+            @Nullable Long rebuiltFromRevision,
+            @Nullable SourceDetails details) {}
 
     /** The size of a member's database file before and after defragmentation. */
     @Json

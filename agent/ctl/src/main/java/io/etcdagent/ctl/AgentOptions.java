@@ -1,8 +1,8 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.protocol.NextStep;
 import static io.etcdagent.ctl.CommandException.usage;
 
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentAddress;
@@ -50,7 +50,7 @@ final class AgentOptions {
             names = "--host",
             scope = ScopeType.INHERIT,
             paramLabel = "HOSTS",
-            description = "ssh://[USER@]HOST or HOST[:PORT]; a list has commas (" + HOST_VARIABLE + ")")
+            description = "[ssh://[USER@]]HOST[:PORT],... (" + HOST_VARIABLE + ")")
     private @Nullable String host;
 
     @Option(
@@ -170,8 +170,11 @@ final class AgentOptions {
         if (host == null && socket == null && variable(HOST_VARIABLE).isPresent()) {
             throw new CommandException(
                     ExitCode.USAGE,
-                    Notice.of(HOST_VARIABLE + " is set, so it is unclear where the command should run. Nothing was stopped.")
-                            .withNext(NextStep.manual("Name the hosts with --host, or unset the variable to restart this host's member")));
+                    Notice.of(HOST_VARIABLE
+                                    + " is set, so it is unclear where the command should run. Nothing was stopped.")
+                            .withNext(
+                                    NextStep.manual(
+                                            "Name the hosts with --host, or unset the variable to restart this host's member")));
         }
     }
 

@@ -17,6 +17,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -30,7 +31,7 @@ import picocli.CommandLine.Mixin;
         description = {
             "List, create or verify this node's backups",
             "If ETCD_AGENT_BACKUP_INTERVAL is set, one node creates a backup per interval (see BACKUPS in"
-                    + " etcd-agent(8)). To restore a backup, use 'etcd-agentctl rebuild'."
+                    + " etcd-agent(8)). To restore a backup, use 'etcd-agentctl restore'."
         },
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
 class BackupCommand implements Subcommand {
@@ -47,7 +48,44 @@ class BackupCommand implements Subcommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-        return ctl.print(ctl.agent().backups(), BackupCommand::format);
+        return ctl.hosts().size() > 1 ? listAll(ctl) : ctl.print(ctl.agent().backups(), BackupCommand::format);
+    }
+
+    /** Prints the backups of all hosts in one table, the latest first. A host that does not respond hides no other. */
+    private static ExitCode listAll(EtcdAgentCtl ctl) throws CommandException {
+        record Row(String host, BackupView backup) {}
+        List<Row> rows = new ArrayList<>();
+        List<String> warnings = new ArrayList<>();
+        ExitCode exitCode = ExitCode.OK;
+        for (AgentHost host : ctl.hosts()) {
+            try {
+                BackupsView view = host.client().backups();
+                view.backups().forEach(backup -> rows.add(new Row(host.name(), backup)));
+                if (ctl.isJson()) {
+                    ctl.terminal().print(ctl.toJsonLine(view));
+                } else if (view.error() != null) {
+                    warnings.add(host.name() + ": " + view.error());
+                }
+            } catch (AgentException e) {
+                warnings.add("The backups of " + host.name() + " are not listed. " + e.getMessage());
+                exitCode = ExitCode.FAILED;
+            }
+        }
+        rows.sort(Comparator.comparing((Row row) -> row.backup().startedAt()).reversed());
+        Table table = new Table("FILE", "HOST", "REVISION", "SIZE", "");
+        for (Row row : rows) {
+            BackupView backup = row.backup();
+            table.addRow(backup.file(), row.host(), backup.revision(), FileSize.format(backup.bytes()), remark(backup));
+        }
+        if (!ctl.isJson()) {
+            ctl.terminal().print(rows.isEmpty() ? List.of("No backups were found on these hosts.") : table.lines());
+        }
+        warnings.forEach(warning -> ctl.terminal().printError(Color.YELLOW.apply("Warning: ") + warning));
+        return exitCode;
+    }
+
+    private static String remark(BackupView backup) {
+        return backup.corrupt() ? "corrupt, do not restore" : "";
     }
 
     private static List<String> format(BackupsView view) {
@@ -70,7 +108,7 @@ class BackupCommand implements Subcommand {
                         backup.startedAt(),
                         backup.revision(),
                         FileSize.format(backup.bytes()),
-                        backup.corrupt() ? "corrupt, do not restore" : "");
+                        remark(backup));
             }
             lines.addAll(table.lines());
         }
@@ -90,7 +128,7 @@ class BackupCommand implements Subcommand {
 
     @Command(
             name = "list",
-            description = "List this node's backups and the cluster's latest backup",
+            description = "List the backups of this node, or of all in --host",
             footer = "  etcd-agentctl backup list")
     static final class ListCommand extends BackupCommand {}
 

@@ -135,6 +135,7 @@ public final class Main {
         commands.put("rollout", RolloutCommands.RolloutCommand::commandLine);
         commands.put("diagnose", DiagnoseCommand::new);
         commands.put("recover", OperationCommands.RecoverCommand::new);
+        commands.put("restore", OperationCommands.RestoreCommand::new);
         commands.put("rebuild", OperationCommands.RebuildCommand::new);
         commands.put("accept-rollback", AcceptRollbackCommand::new);
         commands.put("restart", OperationCommands.RestartCommand::new);
@@ -201,10 +202,11 @@ public final class Main {
                 .setParameterExceptionHandler((e, arguments) -> report(e));
     }
 
-    /** The command of an operation has the name of its kind. */
+    /** The command of an operation has the name of its kind, except that a restore is a rebuild. */
     private static void listOverridableGates(String name, CommandLine command) {
         for (OperationKind kind : OperationKind.values()) {
-            if (kind.wireName().equals(name) && command.getCommandSpec().findOption("--override") != null) {
+            if (kind.wireName().equals(name.equals("restore") ? "rebuild" : name)
+                    && command.getCommandSpec().findOption("--override") != null) {
                 UsageMessageSpec usage = command.getCommandSpec().usageMessage();
                 String gates =
                         "Gates that can be overridden: " + String.join(", ", GateId.overridableNames(kind)) + ".";
@@ -232,7 +234,7 @@ public final class Main {
 
     private static String formatCommandOptions(Help help, Set<String> sharedOptions) {
         List<OptionSpec> options = help.commandSpec().options().stream()
-                .filter(option -> !sharedOptions.contains(option.names()[0]))
+                .filter(option -> !option.hidden() && !sharedOptions.contains(option.names()[0]))
                 .toList();
         return (options.isEmpty() ? "" : "\nOptions:\n" + help.optionListExcludingGroups(options))
                 + "\nFor global options, see etcd-agentctl --help\n";

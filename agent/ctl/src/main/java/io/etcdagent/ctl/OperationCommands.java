@@ -3,11 +3,13 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -111,7 +113,8 @@ final class OperationCommands {
         private List<String> command = new ArrayList<>();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.RESTART)
                     .withHook(hook.name())
                     .withIfRequired(hook.isRestartIfRequired())
@@ -157,7 +160,8 @@ final class OperationCommands {
             description = {
                 "Start the local member after maintenance",
                 "Waits until the member is healthy, and fails on timeout. No other member is restarted until this"
-                        + " one is healthy. Also releases the lock of a reboot that did not take place.",
+                        + " one is healthy. Also releases the lock of a reboot that did not take place."
+                        + " With a list in --host, starts all of them at once, as after an unfinished restore.",
                 "Refused if it is unsafe to start etcd: the data is missing, force-new-cluster is set, or the etcd version"
                         + " is incompatible with the cluster. If the data is lost, run 'recover'"
                         + " instead, which also"
@@ -174,7 +178,15 @@ final class OperationCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            return new OperationRunner(ctl).run(request(OperationKind.START).withSettleSeconds(settle.seconds()));
+            OperationRequest request = request(OperationKind.START).withSettleSeconds(settle.seconds());
+            OperationRunner runner = new OperationRunner(ctl);
+            if (ctl.hosts().size() == 1) {
+                return runner.run(request);
+            }
+            new RebuildScreen(ctl, request.derive(OperationKind.REBUILD))
+                    .connect(Optional.empty())
+                    .releaseStoppedMembers();
+            return runner.runOnAll(request);
         }
     }
 
@@ -253,36 +265,64 @@ final class OperationCommands {
         }
     }
 
-    @Command(
-            name = "rebuild",
-            description = {
-                "Rebuild the cluster after a permanent loss of quorum",
-                "Makes this node the first member of a new cluster, using its own data or a backup. Writes that"
-                        + " are missing from that data are lost. Run this on one node only: the one with the"
-                        + " latest data. Then join the other nodes, one at a time, with the printed command."
-                        + " Their old data is kept.",
-                "Refused while a quorum of voters is running. You must type the names of the members whose data is given up, or pass them with --accept-loss.",
-                "With a list in --host, does all of that with one consent: compares the hosts' data, stops etcd, rebuilds on the best"
-                        + " source, and joins the others. With --backup, this also restores a working cluster. After an interruption, run it again.",
-                "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
-                        + " the installed etcd is too old to support this."
-            },
-            footer = {
-                "  etcd-agentctl rebuild --dry-run",
-                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 rebuild",
-                "  etcd-agentctl rebuild --backup etcd-20261123T030000Z-r41.db"
-            })
-    static final class RebuildCommand extends ReplacingCommand {
+    /** The base class of commands that create a new cluster. */
+    private abstract static class RebuildingCommand extends ReplacingCommand {
 
         @Option(names = "--dry-run", description = "Show each member's data and the plan without changing anything")
         private boolean dryRun;
 
-        @Option(
-                names = "--backup",
-                paramLabel = "FILE",
-                description =
-                        "Restore this backup instead of using the member's data: a path, or a name from 'etcd-agentctl backup list'")
-        private @Nullable String backup;
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup, @Nullable String cluster)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRequest request =
+                    request(OperationKind.REBUILD).withBackup(backup).withDryRun(dryRun);
+            RebuildScreen screen = new RebuildScreen(ctl, request);
+            if (ctl.hosts().size() > 1) {
+                return screen.run(Optional.ofNullable(cluster));
+            }
+            if (cluster != null) {
+                throw CommandException.usage("--cluster needs a list in --host.");
+            }
+            OperationRunner runner = new OperationRunner(ctl);
+            List<NextStep> copy = screen.stepsToCopy();
+            SourceView source = copy.isEmpty()
+                    ? null
+                    : runner.runQuietly(request.withDryRun(true)).source();
+            if (source != null && source.revision() == 0) {
+                throw CommandException.refused(
+                        Notice.of(ctl.host().name() + " has no usable copy of that backup. Nothing was changed.")
+                                .withNext(copy),
+                        List.of());
+            }
+            // The agent refuses every rebuild without consent, and says whom to name.
+            return dryRun || request.acceptLoss() != null || !ctl.terminal().interactive()
+                    ? runner.run(request)
+                    : runner.runWithPrompt(request, plan -> "Rebuild the cluster?");
+        }
+    }
+
+    @Command(
+            name = "restore",
+            description = {
+                "Replace the cluster's data with a backup",
+                "All writes since the backup are lost, and the old data is kept aside. You must type the names of the"
+                        + " members whose data is given up, or pass them with --accept-loss.",
+                "With all hosts in --host, checks each of them, and restores and tests the backup while the cluster still"
+                        + " serves. Only then does it stop the members, start a new cluster, and join the other hosts."
+                        + " After an interruption, run it again.",
+                "On one host, makes that host the first member of a new cluster. Refused while other members have a quorum."
+            },
+            footer = {
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 backup list",
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 restore /srv/etcd.db",
+                "  etcd-agentctl restore etcd-20261123T030000Z-r41.db --dry-run"
+            })
+    static final class RestoreCommand extends RebuildingCommand {
+
+        @Parameters(paramLabel = "BACKUP", description = "A name from 'backup list', or a path on one of the hosts")
+        private String backup = "";
 
         @Option(
                 names = "--cluster",
@@ -290,25 +330,44 @@ final class OperationCommands {
                 description = "With several hosts: give up this cluster although it was restored from the same backup")
         private @Nullable String cluster;
 
-        @Mixin
-        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return rebuild(ctl, backup, cluster);
+        }
+    }
+
+    @Command(
+            name = "rebuild",
+            description = {
+                "Rebuild the cluster after a permanent loss of quorum",
+                "Makes this node the first member of a new cluster, using its own data. Writes that"
+                        + " are missing from that data are lost. Run this on one node only: the one with the"
+                        + " latest data. Then join the other nodes, one at a time, with the printed command."
+                        + " Their old data is kept. If no member has its data, see 'restore'.",
+                "Refused while a quorum of voters is running. You must type the names of the members whose data is given up, or pass them with --accept-loss.",
+                "With a list in --host, does all of that with one consent: compares the hosts' data, stops etcd, rebuilds on the best"
+                        + " source, and joins the others. After an interruption, run it again.",
+                "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
+                        + " the installed etcd is too old to support this."
+            },
+            footer = {
+                "  etcd-agentctl rebuild --dry-run",
+                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 rebuild"
+            })
+    static final class RebuildCommand extends RebuildingCommand {
+
+        // These options are how 0.3.0 spelled a restore.
+        @Option(names = "--backup", hidden = true)
+        private @Nullable String backup;
+
+        @Option(names = "--cluster", hidden = true)
+        private @Nullable String cluster;
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request =
-                    request(OperationKind.REBUILD).withBackup(backup).withDryRun(dryRun);
-            if (ctl.hosts().size() > 1) {
-                return new ClusterRebuild(ctl, request, Optional.ofNullable(cluster)).run();
-            }
-            if (cluster != null) {
-                throw CommandException.usage("--cluster needs a list in --host.");
-            }
-            OperationRunner runner = new OperationRunner(ctl);
-            // The agent refuses every rebuild without consent, and says whom to name.
-            return dryRun || request.acceptLoss() != null || !ctl.terminal().interactive()
-                    ? runner.run(request)
-                    : runner.runWithPrompt(request, plan -> "Rebuild the cluster?");
+            return rebuild(ctl, backup, cluster);
         }
     }
 

@@ -4,8 +4,8 @@ import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Terminal;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
@@ -19,12 +19,15 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.EnumSet;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Starts operations, and prints their progress and their result. */
@@ -32,7 +35,6 @@ final class OperationRunner {
 
     /** The start timeout of etcd-agent.service. */
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
-
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
@@ -44,6 +46,30 @@ final class OperationRunner {
 
     ExitCode run(OperationRequest request) throws AgentException, CommandException, InterruptedException {
         return ExitCode.of(runToCompletion(request, /* prompting= */ false).state());
+    }
+
+    /**
+     * Runs an operation on all listed hosts at once, as is needed to start members whose quorum depends on each other.
+     */
+    ExitCode runOnAll(OperationRequest request) throws AgentException, CommandException, InterruptedException {
+        Map<AgentHost, OperationView> running = new LinkedHashMap<>();
+        Set<ExitCode> results = EnumSet.noneOf(ExitCode.class);
+        for (AgentHost host : ctl.hosts()) {
+            ctl.select(host);
+            try {
+                running.put(host, submit(request));
+            } catch (AgentException | CommandException e) {
+                terminal.printError("On " + host.name() + ": " + e.getMessage());
+                results.add(ExitCode.FAILED);
+            }
+        }
+        for (Map.Entry<AgentHost, OperationView> entry : running.entrySet()) {
+            ctl.select(entry.getKey());
+            OperationView result = follow(entry.getValue());
+            printResult(result);
+            results.add(ExitCode.of(result.state()));
+        }
+        return results.size() == 1 ? results.iterator().next() : ExitCode.FAILED;
     }
 
     /**
@@ -125,18 +151,6 @@ final class OperationRunner {
         }
     }
 
-    /** Returns a request of another kind with those options of the given one that apply to every kind. */
-    static OperationRequest derive(OperationRequest request, OperationKind kind) {
-        List<String> overrides = Stream.ofNullable(request.overrides())
-                .flatMap(List::stream)
-                .filter(GateId.overridableNames(kind)::contains)
-                .toList();
-        return OperationRequest.of(kind)
-                .withReason(request.reason())
-                .withSettleSeconds(request.settleSeconds())
-                .withOverrides(overrides.isEmpty() ? null : overrides);
-    }
-
     /** Runs an operation without printing anything. */
     OperationView runQuietly(OperationRequest request) throws AgentException, CommandException, InterruptedException {
         return awaitQuietly(submit(request));
@@ -152,6 +166,28 @@ final class OperationRunner {
     OperationView follow(OperationView operation) throws AgentException, CommandException, InterruptedException {
         printTitle(operation);
         return newFollower(operation).follow(new EventPrinter()).operation();
+    }
+
+    /**
+     * Like {@link #follow}, but only the output of programs stays on the screen. A terminal also shows the current
+     * step.
+     */
+    OperationView followBriefly(OperationView operation, Duration reconnectTimeout)
+            throws AgentException, CommandException, InterruptedException {
+        EventPrinter printer = new EventPrinter();
+        try (ProgressLine progress = new ProgressLine(terminal)) {
+            return newFollower(operation, reconnectTimeout)
+                    .follow(event -> {
+                        if (ctl.isJson() || event.output() != null) {
+                            progress.clear();
+                            printer.accept(event);
+                        } else {
+                            String line = "  " + event.operation().message();
+                            progress.show(line.substring(0, Math.min(line.length(), ctl.columns() - 1)));
+                        }
+                    })
+                    .operation();
+        }
     }
 
     /** Submits the request. If the agent is restarting, retries with the same idempotency key. */
@@ -210,12 +246,17 @@ final class OperationRunner {
     }
 
     private EventFollower<OperationEvent> newFollower(OperationView operation) throws CommandException {
+        return newFollower(operation, EventFollower.RECONNECT_TIMEOUT);
+    }
+
+    private EventFollower<OperationEvent> newFollower(OperationView operation, Duration reconnectTimeout)
+            throws CommandException {
         AgentClient agent = ctl.agent();
         return new EventFollower<>(
                 () -> agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT),
                 event -> event.operation().state() != OperationState.RUNNING,
                 terminal::printError,
-                EventFollower.RECONNECT_TIMEOUT,
+                reconnectTimeout,
                 ctl.steps());
     }
 

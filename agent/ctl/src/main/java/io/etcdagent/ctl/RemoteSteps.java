@@ -25,7 +25,7 @@ record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String options) {
     private static final Set<String> READS_FILES = Set.of("db", "wal");
 
     /** With a list, these do for the whole cluster what the step would do on one host. */
-    private static final Set<String> TAKES_LIST = Set.of("health", "rebuild");
+    private static final Set<String> TAKES_LIST = Set.of("health", "rebuild", "restore");
 
     Notice apply(Notice notice) {
         return new Notice(notice.summary(), notice.details(), apply(notice.next()));

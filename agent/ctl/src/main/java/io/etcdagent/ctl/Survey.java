@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.stream.Collectors;
@@ -33,6 +34,15 @@ record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentExceptio
             }
         }
         return survey;
+    }
+
+    /** Returns the report of one of the hosts, or throws its failure. */
+    HealthReport require(AgentHost host) throws AgentException {
+        AgentException failure = failures.get(host);
+        if (failure != null) {
+            throw failure;
+        }
+        return Objects.requireNonNull(reports.get(host));
     }
 
     /** Throws the first failure, if any, as one of the host that has it. */

@@ -68,6 +68,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("127\\.0\\.0\\.1:\\d{5}", "127.0.0.1:<port>");
         addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at|latest:)|--rev) \\d+", "$1 <n>");
         addRule("([rR]evision\":|-r)\\d+", "$1<n>");
+        addRule("\\(at least \\d+ entries\\)", "(at least <n> entries)");
         // The revision columns of keys, watch and tables vary, because the agents also write to etcd.
         addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +[-?] )", "%12s  %12s".formatted("<n>", "<n>"));
         addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));

@@ -52,6 +52,7 @@ class SimulatedCommandsTest extends CtlFixture {
                 "alarms clear --yes",
                 "recover --accept-loss host1",
                 "rebuild --dry-run --backup a.db",
+                "restore a.db --dry-run",
                 "rebuild --override intact-data --accept-loss host2,host3 --reason lost",
                 "join http://host1:2379 --replace host3 --yes",
                 "remove 1f --yes --override host-lost --reason lost",

@@ -11,6 +11,7 @@ import io.etcdagent.protocol.client.DataStream;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FileTree;
 import io.etcdagent.testkit.LoopbackAddresses;
@@ -125,6 +126,25 @@ final class SingleMemberGoldenIT {
             for (String command : List.of("members", "operations", "backup list")) {
                 cluster.transcript().add("etcd-1", CtlRun.start(node.agent().socket(), command));
             }
+            cluster.verify();
+        }
+    }
+
+    @Test
+    void restore_matchesGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(1)) {
+            Node node = cluster.node(1);
+            Path backup = cluster.directory().resolve("etcd.db");
+            node.etcdctl().run("put", "/key", "old");
+            node.etcdctl().run("snapshot", "save", backup.toString());
+            node.etcdctl().run("put", "/key", "new");
+            cluster.beginTranscript(EtcdBinaries.minorVersion() < 5 ? "restore-without-bump" : "restore");
+            cluster.run(node, "restore none.db");
+            cluster.run(
+                    node,
+                    "restore " + backup + " --settle 0s --accept-loss "
+                            + node.agent().name());
+            cluster.run(node, "get /key --raw");
             cluster.verify();
         }
     }

@@ -91,6 +91,7 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PeerCheck;
+import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
@@ -448,9 +449,12 @@ public final class Agent implements AutoCloseable {
                 new StagingEtcd(this::readNextStart, config.member(), platform.processLauncher()),
                 new RestoredData(
                         config.member(),
+                        config.stateDirectory(),
                         config.backups().directory(),
                         platform.etcdSearchPath(config.deployment()),
                         platform.processLauncher()),
+                new RebuildParticipant(data),
+                config.credentials(),
                 new DataInspector(this::settings, connections, keys, rollbacks::highWaterMark),
                 new PeerCheck(this::discoverSettings, platform.network(), time),
                 host.preflight(),

@@ -3,10 +3,8 @@ package io.etcdagent.daemon;
 import io.etcdagent.daemon.api.http.HttpServer;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.etcd.client.ClientTls;
-import io.etcdagent.daemon.etcd.client.Credentials;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.GrpcConnections;
-import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
@@ -56,11 +54,8 @@ final class ThreadPools implements AutoCloseable {
 
     /** Creates the connections to etcd, which run on these threads. */
     EtcdConnections connect(AgentConfig config, Optional<ClientTls> tls, Supplier<URI> localEndpoint) {
-        Credentials credentials = new Credentials(
-                config.login(),
-                config.tls().flatMap(TlsFiles::cert),
-                config.keys().prefix());
-        return new GrpcConnections(eventLoop, EpollSocketChannel.class, probeExecutor, tls, credentials, localEndpoint);
+        return new GrpcConnections(
+                eventLoop, EpollSocketChannel.class, probeExecutor, tls, config.credentials(), localEndpoint);
     }
 
     @Override

@@ -47,6 +47,13 @@ public final class ProtoMessage {
         return bytes(field).toStringUtf8();
     }
 
+    /** Returns the values of a repeated string field. */
+    public List<String> texts(int field) {
+        return fields.getField(field).getLengthDelimitedList().stream()
+                .map(ByteString::toStringUtf8)
+                .toList();
+    }
+
     public ProtoMessage message(int field) throws IOException {
         return new ProtoMessage(bytes(field));
     }

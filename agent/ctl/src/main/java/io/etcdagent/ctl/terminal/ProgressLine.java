@@ -20,15 +20,27 @@ public final class ProgressLine implements AutoCloseable {
     /** Replaces the text. Updates are rate-limited. */
     public void update(Supplier<String> text) {
         if (terminal.tty() && System.nanoTime() - lastUpdateNanos > UPDATE_INTERVAL_NANOS) {
+            show(text.get());
+        }
+    }
+
+    /** Like {@link #update}, for a rare text that must not be skipped. */
+    public void show(String text) {
+        if (terminal.tty()) {
             lastUpdateNanos = System.nanoTime();
             shown = true;
-            terminal.err().print(CLEAR_LINE + Color.render(text.get(), false));
+            terminal.err().print(CLEAR_LINE + Color.render(text, false));
             terminal.err().flush();
         }
     }
 
     @Override
     public void close() {
+        clear();
+    }
+
+    /** Removes the line, so that other output can follow. */
+    public void clear() {
         if (shown) {
             terminal.err().print(CLEAR_LINE);
             terminal.err().flush();

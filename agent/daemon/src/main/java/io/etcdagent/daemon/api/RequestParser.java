@@ -12,6 +12,7 @@ import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.RebuildStep;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -65,7 +66,10 @@ final class RequestParser {
         require(
                 operation.kind() == OperationKind.REBUILD || operation.stopsForRebuild() || operation.backup() == null,
                 "\"backup\" is only valid for rebuild, and for the stop before one.");
-        require(isJoin || operation.cluster() == null, "\"cluster\" is only valid for join.");
+        require(
+                isJoin || operation.step() != null || operation.cluster() == null,
+                "\"cluster\" is only valid for join, and for a step of a rebuild.");
+        checkStep(operation);
         checkAcceptLoss(operation.acceptLoss());
         require(
                 operation.acceptLoss() == null
@@ -83,13 +87,26 @@ final class RequestParser {
                 "\"endpoint\" must be a client URL, such as https://10.0.0.1:2379.");
         require(
                 operation.member() == null
+                        || operation.stopsForRebuild()
                         || operation.kind() == OperationKind.REMOVE
                         || operation.kind() == OperationKind.JOIN,
-                "\"member\" is only valid for remove and join.");
+                "\"member\" is only valid for remove and join, and for the stop before a rebuild.");
         require(
                 operation.member() != null || operation.kind() != OperationKind.REMOVE,
                 "\"member\" is required for remove.");
         return operation;
+    }
+
+    private static void checkStep(OperationRequest operation) throws ApiException {
+        RebuildStep step = operation.step();
+        boolean checksJoin = step == RebuildStep.CHECK_JOIN;
+        require(step == null || operation.kind() == OperationKind.REBUILD, "\"step\" is only valid for rebuild.");
+        require(
+                step == null || operation.dryRun() == checksJoin,
+                "The step check-join must be a dry run, and no other step can be.");
+        require(
+                checksJoin == (operation.contents() != null),
+                "\"contents\" is required for check-join, and only valid for that step.");
     }
 
     private static void checkOverrideReason(@Nullable List<String> gates, @Nullable String reason) throws ApiException {

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.etcd.client.Credentials;
 import io.etcdagent.daemon.etcd.client.EtcdLogin;
 import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.coordination.Keys;
@@ -45,4 +46,9 @@ public record AgentConfig(
         Level logLevel,
         Optional<TlsListener.Settings> tlsListener,
         Map<Check, Double> thresholds,
-        Optional<LocalMember> member) {}
+        Optional<LocalMember> member) {
+    /** Returns the agent's identity in etcd. */
+    public Credentials credentials() {
+        return new Credentials(login, tls.flatMap(TlsFiles::cert), keys.prefix());
+    }
+}

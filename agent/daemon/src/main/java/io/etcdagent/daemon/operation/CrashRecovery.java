@@ -549,7 +549,9 @@ final class CrashRecovery {
         StoredDisruption record = state.record();
         if (record == null) {
             return new PendingWork.Maintenance(
-                    notice.withDetail("The disruption record was removed, so other members can be stopped."));
+                    stop.isStopForRebuild()
+                            ? notice
+                            : notice.withDetail("The disruption record was removed, so other members can be stopped."));
         }
         if (record.disruption().operation().equals(stop.operationId())
                 && record.disruption().phase() != Phase.STOPPED) {
@@ -579,6 +581,10 @@ final class CrashRecovery {
     }
 
     private static Notice describeStop(String memberLabel, OperationCheckpoint stop) {
+        if (stop.isStopForRebuild()) {
+            return Notice.of(
+                    memberLabel + " has been stopped for a restore or rebuild since " + stop.startedAt() + ".");
+        }
         Notice notice = stop.kind().isMaintenanceStop()
                 ? Notice.of(memberLabel + " has been stopped for maintenance since " + stop.startedAt() + ".")
                         .withNext(Steps.START)

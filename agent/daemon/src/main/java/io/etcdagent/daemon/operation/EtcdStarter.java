@@ -2,11 +2,14 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.StartVerdict;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.StartSafety;
 import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import java.util.Optional;
+import java.util.Set;
 
 /** Starts etcd after a preflight. {@code LayersTest} enforces that operations have no other way to start it. */
 public final class EtcdStarter {
@@ -27,7 +30,7 @@ public final class EtcdStarter {
      */
     public void start() throws UnitException, UnsafeStartException {
         EtcdUnit unit = localEtcd.unit();
-        StartVerdict verdict = judge(Optional.empty());
+        StartVerdict verdict = StartSafety.judge(runPreflight(), Optional.empty());
         // Starting an active unit is always safe: it only cancels a stop job that is still queued in systemd.
         if (!verdict.safe() && !unit.state().isActive()) {
             throw new UnsafeStartException(PreflightGate.checkStart(verdict));
@@ -44,8 +47,14 @@ public final class EtcdStarter {
         }
     }
 
-    /** Judges a start by a new preflight, ignoring the findings that are expected during a recovery or a rebuild. */
-    StartVerdict judge(Optional<Examination> examination) {
-        return StartSafety.judge(store.withoutExpectedFindings(localEtcd.runPreflight()), examination);
+    /** Judges a start that an operator has requested, which also ends a stop for a rebuild. */
+    StartVerdict judgeRequest(Examination examination) {
+        return StartSafety.judge(
+                runPreflight().excluding(Set.of(PreflightFinding.Kind.STOPPED_FOR_REBUILD)), Optional.of(examination));
+    }
+
+    /** Runs a new preflight, without the findings that are expected during a recovery or a rebuild. */
+    private PreflightReport runPreflight() {
+        return store.withoutExpectedFindings(localEtcd.runPreflight());
     }
 }

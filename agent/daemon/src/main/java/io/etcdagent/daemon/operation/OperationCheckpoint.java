@@ -266,6 +266,11 @@ public record OperationCheckpoint(
         return isRunning() && PhaseRules.isCommittedMembershipChange(kind, phase);
     }
 
+    /** Returns whether this is a stop for a rebuild on another host that is still in effect. */
+    public boolean isStopForRebuild() {
+        return isRunning() && kind == OperationKind.STOP && acceptLoss != null;
+    }
+
     /** Returns whether this is a running membership change that can still be undone. */
     boolean isUncommittedMembershipChange() {
         return isRunning() && kind.changesMembership() && !isCommittedMembershipChange();

@@ -56,6 +56,20 @@ public interface OperationStore {
         }
     }
 
+    /**
+     * Returns whether an unfinished rebuild may be past its point of no return. True if the checkpoint is unreadable.
+     */
+    default boolean mayHaveCommittedRebuild() {
+        try {
+            return read().flatMap(OperationCheckpoint::findUnfinished)
+                    .filter(checkpoint ->
+                            checkpoint.kind() == OperationKind.REBUILD && checkpoint.isCommittedMembershipChange())
+                    .isPresent();
+        } catch (OperationStoreException ignored) {
+            return true;
+        }
+    }
+
     /** Returns the report without the findings that are expected while a recovery or a rebuild is running. */
     default PreflightReport withoutExpectedFindings(PreflightReport report) {
         LastOperation operation =

@@ -587,7 +587,8 @@ public final class Operations implements AutoCloseable {
             } else if ((result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) || resumed) {
                 processPendingWork();
             }
-            tracked.events().complete(withPlan(result, tracked.view()));
+            // The planner knows only this host, and would contradict the client that coordinates a rebuild.
+            tracked.events().complete(request.step() == null ? withPlan(result, tracked.view()) : result);
         } finally {
             synchronized (this) {
                 // The next operation may already have been accepted.

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.client.Credentials;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.Network;
@@ -158,8 +159,8 @@ public final class TestEngine {
                 members -> observer.observeCluster(),
                 time);
         MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
-        RestoredData restoredData =
-                new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
+        RestoredData restoredData = new RestoredData(
+                Optional.empty(), Path.of("/nonexistent"), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
         StorageLimits storage = new StorageLimits(
                 OptionalLong::empty,
                 () -> OptionalLong.of(Long.MAX_VALUE),
@@ -179,6 +180,8 @@ public final class TestEngine {
                         memberData,
                         FakeStagingEtcd.UNAVAILABLE,
                         restoredData,
+                        new RebuildParticipant(Optional.empty()),
+                        new Credentials(Optional.empty(), Optional.empty(), keys.prefix()),
                         new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),
                         new PeerCheck(Optional::empty, new Network(), time),
                         cluster -> localEtcd.runPreflight(),

@@ -121,6 +121,7 @@ public final class CommandParser {
                 confirmed(request(OperationKind.JOIN)
                         .withMember(option("--replace"))
                         .withEndpoint(next()));
+            case "restore" -> immediate(request(OperationKind.REBUILD).withBackup(next()));
             case "rebuild" -> immediate(request(OperationKind.REBUILD).withBackup(option("--backup")));
             default -> throw unknownCommand();
         };
@@ -159,7 +160,7 @@ public final class CommandParser {
 
     private Command parseSystemctl() {
         flag("--no-block");
-flag("--job-mode=ignore-requirements");
+        flag("--job-mode=ignore-requirements");
         flag("--job-mode=ignore-dependencies");
         String verb = next();
         if (Set.of("status", "cat", "show").contains(verb)) {

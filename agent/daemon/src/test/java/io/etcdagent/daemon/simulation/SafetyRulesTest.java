@@ -499,8 +499,8 @@ class SafetyRulesTest {
                     Simulation.REBUILD_FROM_BACKUP,
                     new Mutation(
                             "operation/replace/RebuildOperation",
-                            "long revision = 0;",
-                            "long revision = 0; stopEtcd();")),
+                            "if (backup.isPresent() && !prepared) {",
+                            "stopEtcd(); if (backup.isPresent() && !prepared) {")),
             new Rule(
                     "running voters prevent a rebuild even if they reject the agent",
                     Simulation.REJECTED_AGENT,

@@ -72,6 +72,11 @@ final class SimulatedPrograms extends TrustingLauncher {
         if (argv.contains("--help")) {
             return new Command.Result(0, "--bump-revision uint\n--mark-compacted\n", "");
         }
+        if (argv.contains("defrag")) {
+            SimulatedDataDirectory target = new SimulatedDataDirectory(disk, option(argv, "data-dir"));
+            target.write(target.read().orElseThrow().defragmented());
+            return new Command.Result(0, "", "");
+        }
         if (argv.contains("restore")) {
             return restore(argv);
         }
@@ -123,6 +128,9 @@ final class SimulatedPrograms extends TrustingLauncher {
     @Override
     public Process start(List<String> argv, Map<String, String> environment, Path directory, Path logFile) {
         scheduler.yieldToOthers("start the staging etcd");
+        if (environment.getOrDefault("ETCD_LISTEN_PEER_URLS", "").startsWith("unix:")) {
+            return startIsolated(option(argv, "data-dir"), logFile);
+        }
         NodeSettings settings = installedSettings
                 .get()
                 .withName(variable(environment, "ETCD_NAME"))
@@ -130,8 +138,20 @@ final class SimulatedPrograms extends TrustingLauncher {
                 .forStaging(variable(environment, "ETCD_INITIAL_CLUSTER"))
                 .withExisting(
                         variable(environment, "ETCD_INITIAL_CLUSTER_STATE").equals("existing"));
-        EtcdNode node = etcd.newNode(host);
-        node.configure(settings, new SimulatedDataDirectory(disk, option(argv, "data-dir")));
+        return start(etcd.newNode(host), settings, option(argv, "data-dir"), logFile);
+    }
+
+    /** Starts an etcd without ports. It is in a network of its own, so it does not count as a serving cluster. */
+    private Process startIsolated(String dataDirectory, Path logFile) {
+        return start(
+                new SimulatedEtcd(scheduler).newNode(host),
+                installedSettings.get().forStaging(""),
+                dataDirectory,
+                logFile);
+    }
+
+    private Process start(EtcdNode node, NodeSettings settings, String dataDirectory, Path logFile) {
+        node.configure(settings, new SimulatedDataDirectory(disk, dataDirectory));
         disk.find(logFile.toString())
                 .ifPresent(file -> file.write(() -> node.appendOnlyLog().stream()
                         .map(line -> line + "\n")

@@ -131,6 +131,23 @@ public final class MvccStore {
         return types.contains(ALARM_CORRUPT);
     }
 
+    /**
+     * A user of etcd's authentication (User in etcd's api/authpb/auth.proto).
+     *
+     * @param passwordHash the salted hash, or an empty string for a user without a password
+     */
+    public record StoredUser(String name, String passwordHash, List<String> roles) {}
+
+    /** Returns the users sorted by name, whether or not authentication is enabled. */
+    public List<StoredUser> users() throws IOException, CorruptionException {
+        List<StoredUser> users = new ArrayList<>();
+        walk("authUsers", (key, value) -> {
+            ProtoMessage user = new ProtoMessage(value);
+            users.add(new StoredUser(key.toStringUtf8(), user.text(2), user.texts(3)));
+        });
+        return users;
+    }
+
     /** Returns the cluster version, or empty if it has not been decided yet. */
     public Optional<String> clusterVersion() throws IOException, CorruptionException {
         return parseString(readBucket("cluster").get("clusterVersion"));

@@ -37,7 +37,7 @@ final class StaticPodSteps {
 
     /** Finds the last operation in a command line that needs a unit, which is the one that the others prepare. */
     private static final Pattern OPERATION =
-            Pattern.compile(".*\\betcd-agentctl (start|stop|restart|gates|recover|join|leave|rebuild)\\b.*");
+            Pattern.compile(".*\\betcd-agentctl (start|stop|restart|gates|recover|join|leave|rebuild|restore)\\b.*");
 
     private static final ManualCommands COMMANDS = ManualCommands.STATIC_POD;
 
@@ -46,9 +46,9 @@ final class StaticPodSteps {
     private static final String RESTORE_GUIDE = ManualCommands.RUNBOOK + "#restore-a-backup-with-kubeadm";
 
     /**
-     * The image's etcdctl, which is linked statically and so runs on the host. It is taken from the oldest etcd that root
-     * runs in the host's user namespace, where no other user can choose a process's file system. The process is selected
-     * when the command runs, because a printed PID could be anybody's by then, or on another host.
+     * The image's etcdctl, which is linked statically and so runs on the host. It is taken from the oldest etcd that
+     * root runs in the host's user namespace, where no other user can choose a process's file system. The process is
+     * selected when the command runs, because a printed PID could be anybody's by then, or on another host.
      */
     private static final String ETCDCTL =
             "/proc/$(pgrep -o -U 0 -x etcd --ns 1 --nslist net,user)/root/usr/local/bin/etcdctl";
@@ -88,7 +88,7 @@ final class StaticPodSteps {
             case "stop" -> List.of(withLocalCommand(step, COMMANDS.stop()));
             case "restart" -> List.of(withLocalCommand(step, COMMANDS.restart()));
             case "gates" -> List.of(withCommand(step, "etcd-agentctl health"));
-            case "rebuild" -> link(step, RESTORE_GUIDE);
+            case "rebuild", "restore" -> link(step, RESTORE_GUIDE);
             case "leave" -> link(step, REPLACEMENT_GUIDE);
             default -> first && canSpellReplacement(step) ? replace(step) : link(step, REPLACEMENT_GUIDE);
         };
@@ -108,7 +108,8 @@ final class StaticPodSteps {
                             moveBack,
                             new NextStep(
                                             "If it is lost, put back the one with which the member last worked",
-                                            onThisHost("cp -n " + ShellWords.quote(pod.lastGood()) + " " + pod.manifest()))
+                                            onThisHost(
+                                                    "cp -n " + ShellWords.quote(pod.lastGood()) + " " + pod.manifest()))
                                     .optional()))
                     .orElse(List.of(moveBack));
         }
@@ -147,7 +148,11 @@ final class StaticPodSteps {
         LocalMember config = state.host().config().orElseThrow();
         String data = ShellWords.quote(config.settings().dataDirectory().value().resolve("member"));
         String oldManifest = "/etc/kubernetes/etcd.yaml.removed-"
-                + state.member().map(Member::id).or(state.cluster()::localId).map(MemberId::hex).orElse(TIMESTAMP);
+                + state.member()
+                        .map(Member::id)
+                        .or(state.cluster()::localId)
+                        .map(MemberId::hex)
+                        .orElse(TIMESTAMP);
         List<NextStep> steps = new ArrayList<>();
         steps.add(new NextStep(
                 step.purpose() + ", first stop etcd and move its files aside",

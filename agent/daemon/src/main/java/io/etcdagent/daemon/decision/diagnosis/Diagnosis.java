@@ -180,6 +180,7 @@ final class Diagnosis {
         List<Match> matches = new ArrayList<>(failures);
         if (!healthy
                 && (preflight.has(PreflightFinding.Kind.START_BLOCKED)
+                        || preflight.has(PreflightFinding.Kind.STOPPED_FOR_REBUILD)
                         || preflight.has(PreflightFinding.Kind.VOLUME_NOT_MOUNTED))) {
             // etcd's exit and its missing data are only consequences of that finding.
             matches.removeIf(match -> match.failure().id() != DiagnosisId.NO_QUORUM);

@@ -613,6 +613,12 @@ final class FailureCatalog {
                             "Do not remove that directory: without data, etcd could bootstrap a new cluster.",
                             RECOMMENDED);
         }
+        if (finding.kind() == PreflightFinding.Kind.STOPPED_FOR_REBUILD) {
+            return failure(DiagnosisId.START_BLOCKED, FATAL)
+                    .describe(finding.message())
+                    .nextStep(evidence -> finding.nextSteps())
+                    .build("Do not force etcd to start: two clusters could accept writes.", NOT_RECOMMENDED);
+        }
         boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
                 || finding.kind() == PreflightFinding.Kind.CLUSTER_REPLACED
                 || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);

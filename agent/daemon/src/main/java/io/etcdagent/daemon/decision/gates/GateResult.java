@@ -15,32 +15,38 @@ record GateResult(
         @Nullable String remedy,
         List<NextStep> nextSteps,
         @Nullable RetryOption retry,
-        @Nullable GateId cause) {
+        @Nullable GateId cause,
+        boolean skipped) {
 
     static GateResult pass(String evidence) {
-        return new GateResult(true, evidence, null, List.of(), null, null);
+        return new GateResult(true, evidence, null, List.of(), null, null, false);
+    }
+
+    /** Returns the result of a check that was not made, and does not block. */
+    static GateResult skip(String evidence) {
+        return new GateResult(true, evidence, null, List.of(), null, null, true);
     }
 
     static GateResult fail(String evidence, NextStep... nextSteps) {
-        return new GateResult(false, evidence, null, List.of(nextSteps), null, null);
+        return new GateResult(false, evidence, null, List.of(nextSteps), null, null, false);
     }
 
     static GateResult fail(String evidence, String remedy, NextStep... nextSteps) {
-        return new GateResult(false, evidence, remedy, List.of(nextSteps), null, null);
+        return new GateResult(false, evidence, remedy, List.of(nextSteps), null, null, false);
     }
 
     GateResult withRetry(RetryOption option) {
-        return new GateResult(passed, evidence, remedy, nextSteps, option, cause);
+        return new GateResult(passed, evidence, remedy, nextSteps, option, cause, skipped);
     }
 
     /** Attributes this failure to another gate. The attribution is dropped if that gate passes. */
     GateResult withCause(GateId gate) {
-        return new GateResult(passed, evidence, remedy, nextSteps, retry, gate);
+        return new GateResult(passed, evidence, remedy, nextSteps, retry, gate, skipped);
     }
 
     /** Replaces the remedy and the next steps of a failure. Returns a passing result unchanged. */
     GateResult withAdvice(NextStep... steps) {
-        return passed ? this : new GateResult(false, evidence, null, List.of(steps), retry, cause);
+        return passed ? this : new GateResult(false, evidence, null, List.of(steps), retry, cause, false);
     }
 
     /** Returns the result of a hard gate. */
@@ -52,15 +58,16 @@ record GateResult(
     GateView toView(GateId gate, boolean hard, Set<GateId> overrides) {
         boolean overridden = !passed && !hard && overrides.contains(gate);
         return new GateView(
-                gate.wireName(),
-                hard,
-                passed || overridden,
-                evidence,
-                remedy,
-                nextSteps,
-                overridden,
-                overridden ? null : retry,
-                overridden || cause == null ? null : cause.wireName(),
-                null);
+                        gate.wireName(),
+                        hard,
+                        passed || overridden,
+                        evidence,
+                        remedy,
+                        nextSteps,
+                        overridden,
+                        overridden ? null : retry,
+                        overridden || cause == null ? null : cause.wireName(),
+                        null)
+                .withSkipped(skipped);
     }
 }

@@ -64,7 +64,7 @@ public final class JoinGates {
             hard(GateId.NO_OTHER_DISRUPTION, JoinGates::noOtherDisruption),
             hard(GateId.CAN_ADD_LEARNER, JoinGates::canAddLearner),
             hard(GateId.UNIQUE_MEMBER, JoinGates::uniqueMember),
-            hard(GateId.PEER_CONNECTIVITY, JoinGates::peerConnectivity),
+            hard(GateId.PEER_CONNECTIVITY, context -> peerConnectivity(context.host(), context.peerErrors())),
             hard(GateId.DATA_DIRECTORY, context -> RecoverGates.dataDirectory(context.data())),
             hard(GateId.DISK_SPACE, context -> RecoverGates.diskSpace(context.data())));
 
@@ -192,6 +192,16 @@ public final class JoinGates {
         gates.addAll(Gate.check(GATES, context, overrides));
         lock.ifPresent(state -> gates.add(StopGates.lockAvailable(state).toView(GateId.LOCK_AVAILABLE)));
         return gates;
+    }
+
+    /** Evaluates the gates that depend only on this host, for a cluster that a rebuild has yet to create. */
+    public static List<GateView> checkInAdvance(HostState host, List<String> peerErrors, DataState data) {
+        return Gate.pruneCauses(List.of(
+                etcdBinary(host).toView(GateId.ETCD_BINARY),
+                hasOwnName(host).toView(GateId.UNIQUE_MEMBER),
+                peerConnectivity(host, peerErrors).toView(GateId.PEER_CONNECTIVITY),
+                RecoverGates.dataDirectory(data).toView(GateId.DATA_DIRECTORY),
+                RecoverGates.diskSpace(data).toView(GateId.DISK_SPACE)));
     }
 
     /** Returns the failed gate for an endpoint that returns no confirmed member list. */
@@ -395,9 +405,7 @@ public final class JoinGates {
     /** Passes if this host has a unique name, and unique peer URLs that the other members can reach. */
     private static GateResult uniqueMember(JoinContext context) {
         ConfiguredMember local = context.host().configuredMember();
-        NextStep showSettings = new NextStep(
-                "To see where etcd is configured",
-                context.host().manualCommands().settings());
+        NextStep showSettings = showSettings(context.host());
         Optional<Member> replaced = context.replaced();
         for (Member member : context.remainingMembers().all()) {
             boolean sameName = member.name().equals(local.name()) && !member.equals(replaced.orElse(null));
@@ -433,24 +441,38 @@ public final class JoinGates {
                     "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
                     GateMessages.runOn(loopbackMembers, "etcd-agentctl health"));
         }
-        if (local.name().equals(ConfiguredMember.DEFAULT_NAME)
+        GateResult ownName = hasOwnName(context.host());
+        if (!ownName.passed()
                 && replaced.filter(member -> member.name().equals(ConfiguredMember.DEFAULT_NAME))
                         .isEmpty()) {
-            return fail(
-                    "etcd has its default name on this host.", "Set a name that identifies this host.", showSettings);
+            return ownName;
         }
         return pass("This host will join as " + local.name() + " with the peer URL " + local.joinUrls() + ".");
     }
 
-    private static GateResult peerConnectivity(JoinContext context) {
-        return context.peerErrors().isEmpty()
+    private static GateResult hasOwnName(HostState host) {
+        return host.configuredMember().name().equals(ConfiguredMember.DEFAULT_NAME)
+                ? fail(
+                        "etcd has its default name on this host.",
+                        "Set a name that identifies this host.",
+                        showSettings(host))
+                : pass("etcd has a name of its own on this host.");
+    }
+
+    private static NextStep showSettings(HostState host) {
+        return new NextStep(
+                "To see where etcd is configured", host.manualCommands().settings());
+    }
+
+    private static GateResult peerConnectivity(HostState host, List<String> peerErrors) {
+        return peerErrors.isEmpty()
                 ? pass("This host can listen on its peer address, and the other members accept its connections.")
                 : fail(
-                                String.join(" ", context.peerErrors()),
+                                String.join(" ", peerErrors),
                                 "Check listen-peer-urls and the firewalls. With TLS, the peer certificate must be issued by the cluster's peer CA and include this host's source address.",
                                 CHECK_CONFIG)
                         .withCause(
-                                context.host().joinSupport() instanceof JoinSupport.Supported
+                                host.joinSupport() instanceof JoinSupport.Supported
                                         ? GateId.UNIQUE_MEMBER
                                         : GateId.ETCD_BINARY);
     }

@@ -51,6 +51,7 @@ public final class PreflightGate {
                 Kind.MEMBER_ROLLED_BACK,
                 Kind.NO_DATABASE,
                 Kind.START_BLOCKED,
+                Kind.STOPPED_FOR_REBUILD,
                 Kind.PEER_URL_MISMATCH);
         if (kind == OperationKind.REBUILD) {
             // A rebuilt cluster has no other members to be compatible with.
@@ -63,7 +64,9 @@ public final class PreflightGate {
         String evidence = report.summary(blockers);
         if (blockers.isEmpty()) {
             GateView gate = GateView.pass(GateId.PREFLIGHT, evidence).withSkipped(report.isPartial());
-            return report.unreadableSettings().map(finding -> gate.withRemedy(finding.remedy())).orElse(gate);
+            return report.unreadableSettings()
+                    .map(finding -> gate.withRemedy(finding.remedy()))
+                    .orElse(gate);
         }
         List<NextStep> steps = blockers.stream()
                 .flatMap(finding -> finding.nextSteps().stream())
@@ -78,6 +81,6 @@ public final class PreflightGate {
         List<NextStep> manualSteps = partitions.getOrDefault(true, List.of());
         String remedy = manualSteps.isEmpty() ? null : NextStep.join(manualSteps);
         // No retry option: pasting the override would usually leave the member down.
-        return new GateResult(false, evidence, remedy, partitions.getOrDefault(false, List.of()), null, null);
+        return new GateResult(false, evidence, remedy, partitions.getOrDefault(false, List.of()), null, null, false);
     }
 }

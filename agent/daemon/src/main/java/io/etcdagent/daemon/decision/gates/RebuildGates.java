@@ -24,6 +24,7 @@ import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
@@ -71,6 +72,23 @@ public final class RebuildGates {
         /** Returns the number of committed entries that are known to be missing from the source. */
         public long lostEntries() {
             return lag.entries() + unappliedWrites();
+        }
+
+        /** Returns whether a backup replaces the data of the only member, which then need not be stopped in advance. */
+        public boolean restoresSoleMember() {
+            ClusterView cluster = observation.cluster();
+            return wal instanceof WalState.NotUsed
+                    && cluster.localMember().isPresent()
+                    && cluster.observations().size() == 1
+                    && peers.stream().noneMatch(peer -> peer.liveness() == Liveness.ALIVE);
+        }
+
+        /** Returns what is known to be wrong with the source's data. */
+        public Optional<String> findCorruption() {
+            ClusterView cluster = observation.cluster();
+            return corruption.or(() -> cluster.localMember()
+                    .filter(member -> cluster.isDiverged(member) && !(wal instanceof WalState.NotUsed))
+                    .map(member -> "it differs from that of the former majority"));
         }
 
         public long unappliedWrites() {
@@ -134,13 +152,23 @@ public final class RebuildGates {
      * @param description the file and its revision, for messages
      * @param index the consistent index
      * @param members the members stored in the file
-     * @param error a sentence that explains why the file is unusable; empty if it is usable
+     * @param condition what opening the file has shown, without a check of all its pages
+     * @param error a sentence that explains why this host cannot restore the file now; empty if it can
      */
     public record DataSource(
-            String description, long revision, long index, List<Member> members, Optional<String> error) {
+            String description,
+            long revision,
+            long index,
+            List<Member> members,
+            SourceCondition condition,
+            Optional<String> error) {
 
-        public static DataSource unreadable(String reason) {
-            return new DataSource("no data", 0, 0, List.of(), Optional.of(reason));
+        public static DataSource unreadable(SourceCondition condition, String reason) {
+            return new DataSource("no data", 0, 0, List.of(), condition, Optional.of(reason));
+        }
+
+        public DataSource withError(String reason) {
+            return new DataSource(description, revision, index, members, condition, Optional.of(reason));
         }
 
         public Set<MemberId> memberIds() {
@@ -187,6 +215,9 @@ public final class RebuildGates {
                             + OtherClusterDetector.describe(context.otherClusters()) + ".",
                     "To discard that cluster, first stop etcd on its hosts. If it is unrelated, remove them from ETCD_INITIAL_CLUSTER and restart etcd-agent.");
         }
+        if (context.restoresSoleMember()) {
+            return pass("The cluster has no other member, and is down from the stop of this one until its start.");
+        }
         long runningPeers = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.ALIVE)
                 .size();
         return noQuorum(
@@ -221,7 +252,7 @@ public final class RebuildGates {
         if (cluster.quorum() == Quorum.SERVING) {
             return fail(
                     "The cluster has a quorum: linearizable reads succeed on " + labels(cluster.servingVoters()) + ".",
-                    "To restore the whole cluster from a backup, first stop etcd on all hosts.");
+                    "To restore the whole cluster from a backup, list all hosts in --host, or first stop etcd on them.");
         }
         long runningVoters = runningPeers + (localVoterMayServe ? 1 : 0);
         if (runningVoters >= quorum) {
@@ -268,18 +299,18 @@ public final class RebuildGates {
     }
 
     private static GateResult dataSource(DataSource source) {
-        return source.error().isPresent()
-                ? fail(source.error().get(), "Run the rebuild on another host, or use a backup.")
-                : pass("The new cluster will be created from " + source.description() + ".");
+        if (source.error().isEmpty()) {
+            return pass("The new cluster will be created from " + source.description() + ".");
+        }
+        // Data that is only blocked may be the best copy, so no other source is suggested for it.
+        return source.condition() == SourceCondition.MISSING || source.condition() == SourceCondition.CORRUPT
+                ? fail(source.error().get(), "Use another backup, or the data of another host.")
+                : fail(source.error().get(), NextStep.manual("Repair that, and repeat the command"));
     }
 
     /** This gate is soft because a partly corrupt copy may be the only one left. */
     private static GateResult intactData(RebuildContext context) {
-        ClusterView cluster = context.observation().cluster();
-        Optional<String> corruption = context.corruption()
-                .or(() -> cluster.localMember()
-                        .filter(member -> cluster.isDiverged(member) && !(context.wal() instanceof WalState.NotUsed))
-                        .map(member -> "it differs from that of the former majority"));
+        Optional<String> corruption = context.findCorruption();
         if (corruption.isPresent()) {
             return fail(
                             "The data is corrupt: " + corruption.get() + ".",
@@ -287,7 +318,7 @@ public final class RebuildGates {
                     .withRetry(RetryOption.override(GateId.INTACT_DATA));
         }
         if (!context.source().isReadable()) {
-            return pass("There is no data to check (see data-source).");
+            return GateResult.skip("There is no data to check (see data-source).");
         }
         return pass(
                 context.wal() instanceof WalState.NotUsed

@@ -25,6 +25,7 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.nio.file.Path;
@@ -286,6 +287,11 @@ public final class RecoverGates {
                             context.manualCommands().stop() + "; " + RELOAD_SETTINGS_COMMAND));
         }
         return etcdBinary(context.joinSupport(), manualSteps(context));
+    }
+
+    /** Checks whether the agent can run etcd, for an operation that has no manual alternative. */
+    public static GateView checkEtcdBinary(JoinSupport support) {
+        return etcdBinary(support, new NextStep[0]).toView(GateId.ETCD_BINARY);
     }
 
     /** Passes if the agent can run etcd directly. Otherwise, lists the steps for a manual replacement. */

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -89,10 +90,29 @@ final class DataCheck {
         if (missingVolume.isPresent()) {
             return List.of(notMounted(missingVolume.get(), nextStart));
         }
+        Optional<String> source = data.awaitedRebuild();
+        // Once a cluster serves in which this data is of no use, the way on is a new member, as for any other
+        // inhibitor.
+        if (source.isPresent()
+                && (cluster.servingVoters().isEmpty()
+                        || LocalData.read(configuredWal).findOwner(cluster).isPresent())) {
+            List<PreflightFinding> findings = new ArrayList<>(inspectFiles(data, nextStart, runningWal, cluster));
+            boolean mayStart = StartSafety.mayReturnAfterRebuildStop(cluster)
+                    && findings.stream().noneMatch(PreflightFinding::blocksStart);
+            findings.add(stoppedForRebuild(source.get(), mayStart));
+            return findings;
+        }
         Optional<String> blockReason = data.startBlockReason();
         if (blockReason.isPresent()) {
             return List.of(startBlocked(data, blockReason.get()));
         }
+        return inspectFiles(data, nextStart, runningWal, cluster);
+    }
+
+    private List<PreflightFinding> inspectFiles(
+            DataDirectory data, NextStart nextStart, Optional<Path> runningWal, ClusterView cluster)
+            throws IOException {
+        Path configuredWal = nextStart.settings().walDirectory().value();
         data.checkLinks();
         if (!nextStart.isComplete()) {
             return checkLastKnownLocation(nextStart, runningWal.orElse(configuredWal));
@@ -176,6 +196,17 @@ final class DataCheck {
                         link + " is a symbolic link, through which etcd would test its write access.",
                         "Find out who created the link, and delete it"))
                 : Optional.empty();
+    }
+
+    private static PreflightFinding stoppedForRebuild(String source, boolean mayStart) {
+        NextStep repeat = NextStep.manual("To go on, repeat that command with the same list in --host");
+        List<NextStep> steps = mayStart
+                ? List.of(Steps.START.withPurpose("To go back to the old cluster, which serves"), repeat.optional())
+                : List.of(repeat, Steps.START_ALL.optional());
+        return new PreflightFinding(
+                Kind.STOPPED_FOR_REBUILD,
+                "etcd is kept from starting, because a restore or rebuild on " + source + " is unfinished.",
+                steps);
     }
 
     private static PreflightFinding startBlocked(DataDirectory data, String reason) {

@@ -49,7 +49,6 @@ final class EtcdValidator {
     /** Not even root can create a directory in /proc. */
     private static final String UNCREATABLE_DIRECTORY = "/proc/etcd-agent-preflight";
 
-    private static final Pattern VERSION = Pattern.compile("etcd Version: (\\S+)");
     private static final Pattern UNRECOGNIZED = Pattern.compile("unrecognized environment variable.*?(ETCD_\\w+)=");
     private static final Pattern FLAG = Pattern.compile("--?([^=]+)(=.*)?", Pattern.DOTALL);
     private static final Pattern LISTEN_URL = Pattern.compile("(https?://[^/]*):\\d+/?");
@@ -72,11 +71,10 @@ final class EtcdValidator {
 
     /** Returns the version of the binary, or empty if it reports none. */
     Optional<EtcdVersion> version(NextStart nextStart, Deadline deadline) throws IOException {
-        return versionCache.get(Fingerprint.of(nextStart.program()), () -> {
-            Matcher matcher = VERSION.matcher(
-                    run(nextStart, deadline, List.of("--version"), Map.of()).stdout());
-            return matcher.find() ? EtcdVersion.parse(matcher.group(1)) : Optional.empty();
-        });
+        return versionCache.get(
+                Fingerprint.of(nextStart.program()),
+                () -> EtcdOutput.findVersion(
+                        run(nextStart, deadline, List.of("--version"), Map.of()).stdout()));
     }
 
     /**

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.decision.nextstart;
 
-import java.util.Objects;
 import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
@@ -36,6 +35,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -112,7 +112,8 @@ public final class HostPreflight implements Preflight {
     private synchronized PreflightReport check(ClusterView cluster, Deadline deadline) {
         List<PreflightFinding> findings = new ArrayList<>();
         Optional<PeerSettings> peerSettings = Optional.empty();
-        NextStart.Pod pod = lastDefinition == null ? null : lastDefinition.sources().pod().orElse(null);
+        NextStart.Pod pod =
+                lastDefinition == null ? null : lastDefinition.sources().pod().orElse(null);
         try {
             NextStart nextStart = reader.read();
             lastDefinition = nextStart;
@@ -160,7 +161,8 @@ public final class HostPreflight implements Preflight {
             NextStart former = pod.readFormerStart(serving ? current.runningSettings() : Optional.empty())
                     .orElse(null);
             return former != null
-                    && isKnownToFitCluster(lastGood.peek(MemberSetup::etcdVersion).orElse(""), former, cluster)
+                    && isKnownToFitCluster(
+                            lastGood.peek(MemberSetup::etcdVersion).orElse(""), former, cluster)
                     && Stream.of(
                                     ForceNewClusterCheck.check(former),
                                     checkData(Optional.of(former), cluster),
@@ -240,10 +242,14 @@ public final class HostPreflight implements Preflight {
         for (ConfigProblem error : nextStart.errors()) {
             findings.add(
                     errorsAreCertain
-                            ? new PreflightFinding(Kind.SETTINGS_REJECTED, error.message() + ".", Objects.requireNonNullElse(error.remedy(), remedy))
+                            ? new PreflightFinding(
+                                    Kind.SETTINGS_REJECTED,
+                                    error.message() + ".",
+                                    Objects.requireNonNullElse(error.remedy(), remedy))
                             : notChecked(error.message()));
         }
-        Optional<Path> hiddenFile = environmentFiles.stream().filter(this::isHidden).findFirst();
+        Optional<Path> hiddenFile =
+                environmentFiles.stream().filter(this::isHidden).findFirst();
         for (ConfigProblem problem : nextStart.unreadableFiles()) {
             // A file that only the next start will write is not blocking, and needs no remedy.
             findings.add(problem.blocking() ? unreadable(problem, hiddenFile) : notChecked(problem.message()));
@@ -254,7 +260,8 @@ public final class HostPreflight implements Preflight {
     private static PreflightFinding unreadable(ConfigProblem problem, Optional<Path> hiddenFile) {
         return new PreflightFinding(
                 Kind.SETTINGS_UNREADABLE,
-                problem.message() + ". They are not checked before a restart, and this member's data cannot be replaced.",
+                problem.message()
+                        + ". They are not checked before a restart, and this member's data cannot be replaced.",
                 hiddenFile
                         .map(file -> "The agent's sandbox hides " + file + ". Move it to /etc, and update the unit")
                         .orElse(Objects.requireNonNullElse(problem.remedy(), "Correct the file")));
@@ -353,7 +360,9 @@ public final class HostPreflight implements Preflight {
         return urls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 
-    /** Rejects a path that has run into other settings. The agent knows only its beginning, and must put no data there. */
+    /**
+     * Rejects a path that has run into other settings. The agent knows only its beginning, and must put no data there.
+     */
     private static List<PreflightFinding> checkOverruns(EtcdSettings settings) {
         return settings.names().stream()
                 .filter(name -> EtcdSettings.isPath(name) && EtcdSettings.isPrintable(name))
@@ -496,7 +505,9 @@ public final class HostPreflight implements Preflight {
         return minors.equals(Set.of(Optional.of(version.minor())));
     }
 
-    /** Returns whether a version of etcd passes the check for version skew. If either version is unknown, it does not. */
+    /**
+     * Returns whether a version of etcd passes the check for version skew. If either version is unknown, it does not.
+     */
     static boolean isKnownToFitCluster(String etcdVersion, NextStart nextStart, ClusterView cluster) {
         EtcdVersion version = EtcdVersion.parse(etcdVersion).orElse(null);
         if (version == null) {
@@ -504,7 +515,8 @@ public final class HostPreflight implements Preflight {
         }
         return allMembersRunMinorVersion(version, cluster)
                 || clusterVersion(nextStart, cluster)
-                        .filter(current -> checkVersion(nextStart.program(), version, current).isEmpty())
+                        .filter(current -> checkVersion(nextStart.program(), version, current)
+                                .isEmpty())
                         .isPresent();
     }
 
@@ -531,7 +543,7 @@ public final class HostPreflight implements Preflight {
      */
     static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion clusterVersion) {
         int minorsAhead = version.minor() - clusterVersion.minor();
-        if (version.major() == clusterVersion.major() && (minorsAhead == 0 || minorsAhead == 1)) {
+        if (version.canRunIn(clusterVersion)) {
             return Optional.empty();
         }
         String currentVersion = clusterVersion.major() + "." + clusterVersion.minor();

@@ -50,6 +50,10 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         CLUSTER_ROLLED_BACK(Severity.UNSAFE),
         MEMBER_ROLLED_BACK(Severity.UNSAFE),
         START_BLOCKED(Severity.UNSAFE),
+
+        /** The start inhibitor keeps the old cluster down for a rebuild on another host. The data is untouched. */
+        STOPPED_FOR_REBUILD(Severity.UNSAFE),
+
         SETTINGS_REJECTED(Severity.FATAL),
         POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),
         VALIDATION_CRASHED(Severity.PREDICTED),

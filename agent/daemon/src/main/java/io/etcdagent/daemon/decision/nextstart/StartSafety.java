@@ -6,6 +6,7 @@ import io.etcdagent.daemon.decision.assessment.StartVerdict;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Quorum;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -51,6 +52,14 @@ public final class StartSafety {
                         .flatMap(hazard -> hazard.nextSteps().stream())
                         .distinct()
                         .toList());
+    }
+
+    /**
+     * Returns whether a member that was stopped for a rebuild may come back by itself, because its cluster serves
+     * anyway. That the source still responds is no such proof: it may be about to commit.
+     */
+    public static boolean mayReturnAfterRebuildStop(ClusterView cluster) {
+        return cluster.otherClusters().isEmpty() && cluster.quorum() == Quorum.SERVING;
     }
 
     private static List<PreflightFinding> findHazards(Examination examination) {

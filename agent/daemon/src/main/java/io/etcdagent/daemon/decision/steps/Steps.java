@@ -25,6 +25,14 @@ import java.util.regex.Pattern;
 public final class Steps {
 
     public static final NextStep START = new NextStep("To start the member", "etcd-agentctl start");
+
+    /**
+     * The way back from an unfinished restore. It has no command, because only the operator knows how the hosts are
+     * reached.
+     */
+    public static final NextStep START_ALL =
+            NextStep.manual("To go back to the old data, run 'start' with all hosts in --host");
+
     public static final NextStep AWAIT_AGENT =
             new NextStep("Wait for the agent. To see its progress", "etcd-agentctl health");
     public static final NextStep RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");
@@ -83,14 +91,13 @@ public final class Steps {
     public static NextStep rebuild(String purpose, Optional<Path> backup) {
         return new NextStep(
                 purpose,
-                "etcd-agentctl rebuild"
-                        + backup.map(file -> " --backup " + ShellWords.quote(file))
-                                .orElse(""));
+                backup.map(file -> "etcd-agentctl restore " + ShellWords.quote(file))
+                        .orElse("etcd-agentctl rebuild"));
     }
 
     /**
-     * Returns the step that puts back the manifest with which the member last worked, and keeps the current one. It does
-     * nothing on another host, or if it is repeated.
+     * Returns the step that puts back the manifest with which the member last worked, and keeps the current one. It
+     * does nothing on another host, or if it is repeated.
      *
      * @param serving whether the member serves, so that the kubelet needs no help to apply a manifest
      */

@@ -56,7 +56,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
                     + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and create the user with "
                     + grantCommands(DEFAULT_USER, "");
         }
-        String user = user();
+        String user = user().orElse("USER");
         return switch (permission) {
             case AGENT_KEYS -> "To grant access, run " + grantCommands(user, login.isPresent() ? "" : " --no-password");
             case USER_DATA ->
@@ -74,10 +74,9 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
                 + " etcd-agent'";
     }
 
-    private String user() {
-        return login.map(EtcdLogin::user)
-                .or(() -> certificate.flatMap(Credentials::commonName))
-                .orElse("USER");
+    /** Returns the name of the agent's user in etcd, or empty if it has neither a login nor a certificate. */
+    public Optional<String> user() {
+        return login.map(EtcdLogin::user).or(() -> certificate.flatMap(Credentials::commonName));
     }
 
     private static Optional<String> commonName(Path file) {

@@ -52,6 +52,11 @@ public record EtcdVersion(int major, int minor, int patch) implements Comparable
         return compareTo(new EtcdVersion(3, 4, 0)) >= 0;
     }
 
+    /** Returns whether this etcd can be a member of a cluster: it has the cluster's minor version, or the next one. */
+    public boolean canRunIn(EtcdVersion clusterVersion) {
+        return major == clusterVersion.major && (minor == clusterVersion.minor || minor == clusterVersion.minor + 1);
+    }
+
     @Override
     public int compareTo(EtcdVersion other) {
         return ORDER.compare(this, other);

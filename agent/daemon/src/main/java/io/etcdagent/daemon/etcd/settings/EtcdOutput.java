@@ -1,7 +1,9 @@
 package io.etcdagent.daemon.etcd.settings;
 
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
@@ -18,7 +20,15 @@ public final class EtcdOutput {
     private static final Pattern READY = Pattern.compile("[\\d-]+ [\\d:.]+ I \\| embed: ready to serve client requests"
             + "|\\{(?:\"\\w+\":\"[^\"]*\",)*+\"msg\":\"ready to serve client requests\"}");
 
+    private static final Pattern VERSION = Pattern.compile("etcd Version: (\\S+)");
+
     private EtcdOutput() {}
+
+    /** Returns the version in the output of {@code etcd --version}. */
+    public static Optional<EtcdVersion> findVersion(String output) {
+        Matcher matcher = VERSION.matcher(output);
+        return matcher.find() ? EtcdVersion.parse(matcher.group(1)) : Optional.empty();
+    }
 
     /**
      * Returns whether the line is etcd's "ready to serve client requests" message. etcd logs it after publishing its

@@ -234,6 +234,11 @@ public record LocalMember(
 
     /** Returns the database quota, or empty if it is disabled or the setting is malformed. */
     public OptionalLong quotaBytes() {
+        return quotaBytes(settings);
+    }
+
+    /** Like {@link #quotaBytes()}, for any settings. */
+    public static OptionalLong quotaBytes(EtcdSettings settings) {
         try {
             long quota = settings.get("quota-backend-bytes")
                     .map(setting -> Long.decode(setting.value().strip()))

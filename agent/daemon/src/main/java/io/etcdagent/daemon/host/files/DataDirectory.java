@@ -6,6 +6,7 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.files.PinnedPath;
 import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.files.UntrustedLinkException;
+import io.etcdagent.protocol.NextStep;
 import java.io.Closeable;
 import java.io.IOException;
 import java.io.InputStream;
@@ -47,6 +48,9 @@ public final class DataDirectory {
 
     /** The owner of the start inhibitor on a host whose member has left the cluster. */
     public static final String LEAVE_OWNER = "leave";
+
+    /** With the name of a member, the owner of the start inhibitor while that member's host rebuilds the cluster. */
+    private static final String REBUILD_OWNER_PREFIX = "rebuild-on-";
 
     private static final String MEMBER = "member";
     private static final String INHIBITOR = ".touch";
@@ -201,6 +205,46 @@ public final class DataDirectory {
 
     public boolean isStartBlockedBy(String owner) {
         return hasInhibitor() && exists(inhibitorPath().resolve(owner));
+    }
+
+    /**
+     * Prevents etcd from starting while another host rebuilds the cluster. The inhibitor of another owner is kept,
+     * because it must outlast {@link #releaseFromRebuild}.
+     *
+     * @param source the name of the member on that host
+     */
+    public void blockStartForRebuild(String source) throws IOException {
+        if (!hasInhibitor() || awaitedRebuild().isPresent()) {
+            String name = NextStep.sanitizeName(source);
+            blockStart(REBUILD_OWNER_PREFIX + name, "The member was stopped for a restore or rebuild on " + name + ".");
+        }
+    }
+
+    /** Returns the sanitized name from {@link #blockStartForRebuild}, or empty if that is not in effect. */
+    public Optional<String> awaitedRebuild() throws IOException {
+        if (!hasInhibitor()) {
+            return Optional.empty();
+        }
+        try (PinnedPath inhibitor = PinnedPath.ofEntry(inhibitorPath())) {
+            List<String> owners = SafeFiles.list(inhibitor.path()).stream()
+                    .map(file -> String.valueOf(file.getFileName()))
+                    .sorted()
+                    .toList();
+            // After a crash during a change of the owner, there are two.
+            return owners.stream().allMatch(owner -> owner.contains(REBUILD_OWNER_PREFIX))
+                    ? owners.stream()
+                            .filter(owner -> owner.startsWith(REBUILD_OWNER_PREFIX))
+                            .map(owner -> NextStep.sanitizeName(owner.substring(REBUILD_OWNER_PREFIX.length())))
+                            .findFirst()
+                    : Optional.empty();
+        }
+    }
+
+    /** Undoes {@link #blockStartForRebuild}. */
+    public void releaseFromRebuild() throws IOException {
+        if (awaitedRebuild().isPresent()) {
+            unblockStart();
+        }
     }
 
     private boolean hasInhibitor() {

@@ -19,11 +19,14 @@ import io.etcdagent.daemon.operation.maintenance.DefragmentOperation;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.membership.LeaveOperation;
 import io.etcdagent.daemon.operation.membership.RemoveOperation;
+import io.etcdagent.daemon.operation.replace.FutureJoinCheck;
 import io.etcdagent.daemon.operation.replace.JoinOperation;
 import io.etcdagent.daemon.operation.replace.RebuildOperation;
+import io.etcdagent.daemon.operation.replace.RebuildReleaseOperation;
 import io.etcdagent.daemon.operation.replace.RecoverOperation;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.RebuildStep;
 import java.util.Optional;
 import java.util.function.Function;
 
@@ -38,9 +41,9 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
             case RESTART -> onMember(run -> new RestartOperation(run, services));
             case STOP ->
                 onMember(run -> run.request().stopsForRebuild()
-                        ? new RebuildStopOperation(run, services)
+                        ? new RebuildStopOperation(run, services, replacement.participant())
                         : new StopOperation(run, services));
-            case START -> onMember(run -> new StartOperation(run, services));
+            case START -> onMember(run -> new StartOperation(run, services, replacement.participant()));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
             case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));
             case CLEAR_ALARM -> onMember(run -> new ClearAlarmOperation(run, services, storage));
@@ -53,9 +56,18 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
                 new OperationSpec(
                         services.localEtcd()::configuredNode, run -> new RecoverOperation(run, services, replacement));
             case JOIN -> new OperationSpec(this::joiningNode, run -> new JoinOperation(run, services, replacement));
-            case REBUILD ->
-                new OperationSpec(this::rebuildingNode, run -> new RebuildOperation(run, services, replacement));
+            case REBUILD -> new OperationSpec(this::rebuildingNode, this::newRebuild);
         };
+    }
+
+    private Operation newRebuild(OperationRun run) {
+        RebuildStep step = run.request().step();
+        if (step == RebuildStep.CHECK_JOIN) {
+            return new FutureJoinCheck(run, services, replacement);
+        }
+        return step == RebuildStep.RELEASE || step == RebuildStep.RELEASE_AND_START
+                ? new RebuildReleaseOperation(run, services, replacement)
+                : new RebuildOperation(run, services, replacement);
     }
 
     /** Specifies an operation that needs a member which has responded at least once. */

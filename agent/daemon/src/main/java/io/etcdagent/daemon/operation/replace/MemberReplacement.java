@@ -752,8 +752,8 @@ abstract class MemberReplacement extends ResumableOperation {
 
     private RetryLaterException stagingFailure(String message, StagingEtcd.Instance instance) throws IOException {
         run.reportOutput("staging etcd", instance.lastMessage());
-        return new RetryLaterException(
-                message + " To read etcd's last log line: journalctl -u etcd-agent | grep 'staging etcd:'");
+        return new RetryLaterException(message + " To read etcd's last log line, run on that member's host:"
+                + " journalctl -u etcd-agent | grep 'staging etcd:'");
     }
 
     private void promote() throws RetryLaterException, InterruptedException {

@@ -1,16 +1,20 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.decision.assessment.RebuildRecord;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.decision.gates.RebuildGates.Lag;
 import io.etcdagent.daemon.decision.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.decision.gates.RebuildGates.Peer;
 import io.etcdagent.daemon.decision.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.decision.gates.RebuildGates.WalState;
+import io.etcdagent.daemon.decision.gates.RestoreGates;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.KeyPage;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -28,12 +32,20 @@ import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.datadir.wal.WalWrites;
+import io.etcdagent.protocol.OperationView.SourceView;
+import io.etcdagent.protocol.SourceContents;
+import io.etcdagent.protocol.SourceContents.UserDigest;
+import io.etcdagent.protocol.SourceDetails;
+import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -71,7 +83,7 @@ public final class RebuildCheck {
     @Json
     public record PreStopState(boolean aliveVoter, long revision, long appliedIndex) {}
 
-    record RebuildEvidence(RebuildContext context, PreStopState preStopState) {
+    record RebuildEvidence(RebuildContext context, PreStopState preStopState, List<Member> presentMembers) {
 
         /** Returns the highest revision that the cluster is known to have reached. */
         long maxRevision() {
@@ -92,6 +104,9 @@ public final class RebuildCheck {
     private final OtherClusterDetector otherClusters;
     private final Function<ClusterId, HighWaterMark> highWaterLookup;
     private final String probeKey;
+    private final ReplacementServices replacement;
+    private final OperationStore store;
+    private Optional<DataSource> stagedBackup = Optional.empty();
 
     RebuildCheck(OperationServices services, ReplacementServices replacement) {
         this.localEtcd = services.localEtcd();
@@ -101,6 +116,8 @@ public final class RebuildCheck {
         this.otherClusters = replacement.otherClusters();
         this.highWaterLookup = replacement.rollbacks()::highWaterMark;
         this.probeKey = services.keys().spaceCheck();
+        this.replacement = replacement;
+        this.store = services.coordination().store();
     }
 
     /**
@@ -117,7 +134,7 @@ public final class RebuildCheck {
                 .orElse(HighWaterMark.NONE);
 
         PreStopState localState = preStopState.orElseGet(() -> capturePreStopState(observation));
-        DataSource source = restoredData.source(backup);
+        DataSource source = stagedBackup.orElseGet(() -> restoredData.sourceWithToolCheck(backup));
         DataSource localData = backup.isPresent() ? restoredData.source(Optional.empty()) : source;
         Set<MemberId> memberIds = cluster.members()
                 .map(list -> list.members().stream().map(Member::id).collect(Collectors.toSet()))
@@ -164,7 +181,86 @@ public final class RebuildCheck {
                         walState,
                         corruption,
                         localEtcd.unit().manualCommands()),
-                localState);
+                localState,
+                Stream.concat(
+                                cluster.members().stream().flatMap(list -> list.members().stream()),
+                                localData.members().stream())
+                        .toList());
+    }
+
+    /**
+     * Stops reading a backup that is staged. Its file may be deleted meanwhile, such as by the retention of backups.
+     */
+    void setStagedBackup(DataSource source) {
+        stagedBackup = Optional.of(source);
+    }
+
+    /** Returns what this host brings to a new cluster. Runs etcd for its version. */
+    RestoreGates.HostProfile describeHost() {
+        StagingEtcd etcd = replacement.stagingEtcd();
+        return new RestoreGates.HostProfile(
+                etcd.version(),
+                etcd.unitQuota(),
+                replacement.credentials().user().map(this::describeUser));
+    }
+
+    private RestoreGates.AgentUser describeUser(String name) {
+        String digest = RestoredData.digest(name);
+        Optional<UserDigest> present = readContents(Optional.empty(), Optional.empty()).stream()
+                .flatMap(contents -> contents.users().stream())
+                .filter(user -> user.name().equals(digest))
+                .findFirst();
+        return new RestoreGates.AgentUser(
+                name, digest, replacement.credentials().login().isPresent(), present);
+    }
+
+    /** Describes the backup or the member's data, or returns empty if it is unreadable, which the gates report. */
+    Optional<SourceContents> readContents(Optional<String> backup, Optional<EtcdVersion> version) {
+        try {
+            return Optional.of(restoredData.sourceContents(backup, version));
+        } catch (IOException ignored) {
+            return Optional.empty();
+        }
+    }
+
+    /**
+     * Describes this host for a client that chooses among several.
+     *
+     * @throws EtcdException if it is unknown whether a serving cluster is the result of a rebuild
+     */
+    SourceView describeSource(RebuildContext context, Optional<SourceContents> contents)
+            throws EtcdException, IOException {
+        ClusterView cluster = context.observation().cluster();
+        Optional<RebuildRecord> record = Optional.empty();
+        if (cluster.localMember().filter(cluster.servingVoters()::contains).isPresent()) {
+            record = restoredData.findInstalledRecord();
+            record = record.isPresent() ? record : replacement.inspector().readRecord(cluster);
+        }
+        Optional<RebuildSource> latest = restoredData.findLatestBackup();
+        SourceDetails details = new SourceDetails(
+                context.findCorruption().isPresent()
+                        ? SourceCondition.CORRUPT
+                        : context.source().condition(),
+                contents.orElse(null),
+                context.local().revision().orElse(0),
+                latest.flatMap(RebuildSource::backup).map(Path::toString).orElse(null),
+                latest.map(RebuildSource::revision).orElse(0L),
+                context.source().error().isEmpty() && restoredData.canBumpRevision(),
+                replacement.participant().awaitedRebuild().orElse(null),
+                store.mayHaveCommittedRebuild());
+        return new SourceView(
+                context.source().revision(),
+                context.unappliedWrites(),
+                cluster.localMember().map(RebuildCheck::clientUrls).orElse(List.of()),
+                record.map(RebuildRecord::revision).orElse(null),
+                details);
+    }
+
+    private static List<String> clientUrls(Member member) {
+        return member.clientUrls().stream()
+                .sorted(Comparator.comparing(url -> EtcdSettings.isLoopbackOrWildcard(List.of(url))))
+                .map(URI::toString)
+                .toList();
     }
 
     /**

@@ -1,13 +1,15 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RebuildGates;
 import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
-import io.etcdagent.daemon.decision.gates.RebuildGates.RebuildContext;
+import io.etcdagent.daemon.decision.gates.RecoverGates;
+import io.etcdagent.daemon.decision.gates.RestoreGates;
 import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Member;
@@ -15,12 +17,10 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -30,6 +30,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.ResumableOperation;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildEvidence;
@@ -41,19 +42,19 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RebuildStep;
+import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.SourceContents;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -69,7 +70,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The point of no return is the creation of the start inhibitor in {@link Phase#MOVE_ASIDE}. The gates are checked
  * again immediately before that point, including after an agent restart. Until then, a failure leaves the unit and the
- * data unchanged.
+ * data unchanged. A backup is staged and tested before etcd is stopped. A client that has other members to stop
+ * requests that part first, as {@link RebuildStep#PREPARE}, and the rest as {@link RebuildStep#COMMIT}.
  */
 public final class RebuildOperation extends ResumableOperation {
 
@@ -79,13 +81,12 @@ public final class RebuildOperation extends ResumableOperation {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
     private static final String NO_BUMP_WARNING =
-            "The revision was not bumped (requires etcd 3.4.27+ or 3.5.10+), so watch clients may miss changes."
-                    + " Restart all of them, including kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
+            "The revision was not bumped (requires etcd 3.4.27+ or 3.5.10+), so watch clients may miss changes.";
 
     private final RebuildCheck check;
     private final RestoredData restoredData;
     private final OtherClusterDetector otherClusters;
-    private final DataInspector inspector;
+    private final ReplacementServices replacement;
 
     /** The backup to restore, or empty to use the local member's data. A resumed rebuild reads its manifest instead. */
     private final Optional<String> backup = Optional.ofNullable(run.request().backup());
@@ -101,13 +102,16 @@ public final class RebuildOperation extends ResumableOperation {
         this.check = new RebuildCheck(services, replacement);
         this.restoredData = replacement.restoredData();
         this.otherClusters = replacement.otherClusters();
-        this.inspector = replacement.inspector();
+        this.replacement = replacement;
     }
 
     @Override
     protected OperationResult run() throws InterruptedException {
         boolean resumed = run.checkpoint().isCommittedMembershipChange();
         try {
+            if (run.request().step() == RebuildStep.PREPARE) {
+                return prepareForCommit();
+            }
             if (!resumed) {
                 prepare();
             }
@@ -154,9 +158,72 @@ public final class RebuildOperation extends ResumableOperation {
 
     // ---- before the point of no return ----
 
-    private void prepare() throws OperationAbortedException, InterruptedException {
+    /** Does everything that can be done while etcd runs, and leaves the staged data for the commit. */
+    private OperationResult prepareForCommit() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "checking the gates");
         checkBackup();
+        RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
+        refuseIfGateFails(evidence);
+        try {
+            Optional<ClusterId> stagedCluster = Optional.empty();
+            if (backup.isPresent()) {
+                stageBackup(evidence);
+                stagedCluster = Optional.of(restoredData.stagedClusterId());
+            }
+            run.events().setSource(check.describeSource(evidence.context(), Optional.of(requireFit())));
+            run.commit();
+            replacement
+                    .participant()
+                    .setPrepared(new RebuildParticipant.Preparation(
+                            backup, evidence.context().source(), stagedCluster));
+        } catch (IOException | EtcdException e) {
+            throw OperationAbortedException.failed(e);
+        }
+        // Nothing remains for crash recovery, so the checkpoint ends as that of an operation without effect.
+        run.undo(OperationAbortedException.canceled());
+        return OperationResult.of(OperationState.SUCCEEDED, "The rebuild is prepared. etcd was not stopped.");
+    }
+
+    private void stageBackup(RebuildEvidence evidence)
+            throws OperationAbortedException, IOException, InterruptedException {
+        restore(evidence);
+        GateView canRunEtcd =
+                RecoverGates.checkEtcdBinary(replacement.stagingEtcd().check());
+        if (canRunEtcd.passed()) {
+            new RestoreTrial(run, replacement).run();
+        } else if (isServing(evidence)) {
+            throw OperationAbortedException.refused(List.of(canRunEtcd));
+        } else {
+            // The cluster is down anyway, and the restore tool is all that a rebuild needs.
+            run.reportProgress("not testing the restored data, because the agent cannot run this host's etcd");
+        }
+    }
+
+    private static boolean isServing(RebuildEvidence evidence) {
+        return !evidence.context().observation().cluster().servingVoters().isEmpty();
+    }
+
+    /**
+     * Refuses unless this host's etcd and agent can work with the new data, and returns the description of that data.
+     */
+    private SourceContents requireFit() throws OperationAbortedException, IOException {
+        RestoreGates.HostProfile host = check.describeHost();
+        SourceContents contents = backup.isPresent()
+                ? restoredData.stagedContents(host.version())
+                : restoredData.sourceContents(backup, host.version());
+        refuseIfAnyFails(RestoreGates.checkFit(
+                contents, host, /* joins= */ false, GateStage.withoutLock(run).overrides()));
+        return contents;
+    }
+
+    private void prepare() throws OperationAbortedException, InterruptedException {
+        run.enterPhase(Phase.CHECK, "checking the gates");
+        boolean prepared = run.request().step() == RebuildStep.COMMIT;
+        if (prepared) {
+            takePreparation();
+        } else {
+            checkBackup();
+        }
         RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
         refuseIfGateFails(evidence);
         RebuildParameters parameters = new RebuildParameters(
@@ -164,35 +231,52 @@ public final class RebuildOperation extends ResumableOperation {
                 evidence.context().lostEntries(),
                 evidence.context().peers().isEmpty());
         evidence.context().peers().forEach(peer -> run.reportProgress(peer.describe()));
-        long revision = 0;
-        if (backup.isPresent()) {
-            // Restore first, so that etcd is not stopped if the backup is unusable. The restore can be slow, so check
-            // afterward whether the quorum has returned.
-            revision = restore(evidence);
-            evidence = requireGates(parameters, Optional.empty());
-        }
-        stopEtcd();
         try {
+            if (backup.isPresent() && !prepared) {
+                // Restore first, so that etcd is not stopped if the backup is unusable. The restore can be slow, so
+                // check
+                // afterward whether the quorum has returned.
+                stageBackup(evidence);
+                if (isServing(evidence)) {
+                    requireFit();
+                }
+                evidence = requireGates(parameters, Optional.empty());
+            }
+            stopEtcd();
             List<String> fingerprint = restoredData.fingerprint();
             if (backup.isEmpty()) {
                 checkIntegrity();
                 // The database file is final only after the stop.
                 evidence = requireGates(parameters, Optional.of(evidence.preStopState()));
-                revision = restore(evidence);
+                restore(evidence);
             }
-            restoredData.writeManifest(new RebuildManifest(
+            RebuildManifest manifest = new RebuildManifest(
                     parameters,
                     evidence.preStopState(),
                     fingerprint,
                     evidence.context().source().revision(),
                     evidence.context().lag().sourceIndex().orElse(0),
-                    revision,
-                    restoredData.stagedClusterId().hex()));
+                    restoredData.stagedInfo().revision(),
+                    restoredData.stagedClusterId().hex());
+            restoredData.writeRecord(toRecord(manifest));
+            restoredData.writeManifest(manifest);
         } catch (IOException e) {
             throw OperationAbortedException.failed(
                     Notice.of("Cannot stage the new data: " + FileErrors.describe(e)), e);
         }
         run.enterPhase(Phase.MOVE_ASIDE, "rechecking the gates and installing the new data");
+    }
+
+    private void takePreparation() throws OperationAbortedException {
+        RebuildParticipant.Preparation preparation = replacement
+                .participant()
+                .takePreparation()
+                .filter(taken -> taken.backup().equals(backup))
+                .orElseThrow(() -> OperationAbortedException.refused(
+                        "The preparation was discarded, or the agent has restarted since.", List.of()));
+        if (backup.isPresent()) {
+            check.setStagedBackup(preparation.source());
+        }
     }
 
     private void checkBackup() throws InterruptedException {
@@ -217,19 +301,17 @@ public final class RebuildOperation extends ResumableOperation {
         stop.stopEtcdOrAbort();
     }
 
-    /** Stages the new data and returns its revision. */
-    private long restore(RebuildEvidence evidence) throws OperationAbortedException, InterruptedException {
+    /** Stages the new data. */
+    private void restore(RebuildEvidence evidence) throws OperationAbortedException, InterruptedException {
         DataSource source = evidence.context().source();
         run.reportProgress("restoring " + source.description() + "; " + describeLoss(evidence));
         long bump =
                 RestoredData.targetRevision(evidence.maxRevision(), run.time().now()) - source.revision();
-        AtomicLong revision = new AtomicLong();
         try {
-            run.callWithHeartbeat("restore", () -> revision.set(restoredData.restore(backup, run.id(), bump)));
+            run.callWithHeartbeat("restore", () -> restoredData.restore(backup, run.id(), bump));
         } catch (IOException e) {
             throw OperationAbortedException.failed(e);
         }
-        return revision.get();
     }
 
     private static String describeLoss(RebuildEvidence evidence) {
@@ -256,7 +338,11 @@ public final class RebuildOperation extends ResumableOperation {
             throws OperationAbortedException, UnitException, IOException {
         if (!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
             throw OperationAbortedException.failed(
-                    "etcd was started after the new data was staged and may have accepted writes.");
+                    Notice.of("etcd was started after the new data was staged and may have accepted writes.")
+                            .withNext(
+                                    "Stop any service that keeps restarting and so starts etcd, then retry. To list them",
+                                    "systemctl list-dependencies --reverse "
+                                            + ShellWords.quote(localEtcd.unit().name())));
         }
     }
 
@@ -265,7 +351,9 @@ public final class RebuildOperation extends ResumableOperation {
             throws OperationAbortedException, InterruptedException {
         RebuildEvidence evidence = collectEvidence(Optional.ofNullable(parameters.backup()), preStopState);
         refuseIfGateFails(evidence);
-        if (evidence.context().lostEntries() > parameters.lostEntries()) {
+        // The only member serves until its stop, and the consent covers all its writes since the backup.
+        if (evidence.context().lostEntries() > parameters.lostEntries()
+                && !evidence.context().restoresSoleMember()) {
             throw OperationAbortedException.refused(
                     "More writes would be lost than when the loss was accepted.",
                     List.of(RebuildGates.checkLoss(
@@ -277,7 +365,11 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     private void refuseIfGateFails(RebuildEvidence evidence) throws OperationAbortedException {
-        List<GateView> failedGates = Gate.failed(checkGates(evidence));
+        refuseIfAnyFails(checkGates(evidence));
+    }
+
+    private static void refuseIfAnyFails(List<GateView> gates) throws OperationAbortedException {
+        List<GateView> failedGates = Gate.failed(gates);
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
         }
@@ -294,8 +386,17 @@ public final class RebuildOperation extends ResumableOperation {
     private List<GateView> checkGates(RebuildEvidence evidence) {
         Set<GateId> overrides = GateStage.withoutLock(run).overrides();
         List<GateView> gates = new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), overrides));
+        if (run.request().step() == RebuildStep.PREPARE
+                && evidence.context().otherClusters().isEmpty()) {
+            // The client has yet to stop the other members, and the commit checks that it has.
+            gates.removeIf(gate -> gate.is(GateId.NO_QUORUM));
+        }
+        DataSource source = evidence.context().source();
+        if (backup.isPresent() && source.isReadable()) {
+            gates.add(RestoreGates.sameCluster(source.members(), evidence.presentMembers(), overrides));
+        }
         gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD, overrides));
-services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::add);
+        services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::add);
         if (Gate.failed(gates).isEmpty()) {
             gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request()));
         }
@@ -383,6 +484,10 @@ services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::ad
                                 + " so that the old cluster cannot regain its quorum.")
                         .withNext(Steps.join(newMembers).on(NextStep.Scope.OTHER_HOSTS));
             }
+            if (manifest.isPresent()
+                    && manifest.get().revision() <= manifest.get().sourceRevision()) {
+                notice = notice.withNext(NextStep.restartWatchClients());
+            }
             return OperationResult.of(OperationState.SUCCEEDED, notice);
         }
         return OperationResult.of(
@@ -405,20 +510,23 @@ services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::ad
      * alarm, the only effect is that joining nodes cannot determine whether their data is newer.
      */
     private void writeRebuildRecord(RebuildManifest manifest) {
-        RebuildRecord record = new RebuildRecord(
-                run.node().cluster().hex(),
-                manifest.sourceRevision(),
-                manifest.sourceIndex(),
-                manifest.sourceIndex() > 0 ? run.checkpoint().clusterId() : null);
         try {
             localEtcd
                     .connection()
                     .commit(
-                            Transaction.begin().put(services.keys().rebuild(), VersionedJson.write(record)),
+                            Transaction.begin().put(services.keys().rebuild(), VersionedJson.write(toRecord(manifest))),
                             CALL_TIMEOUT);
         } catch (EtcdException e) {
             log.warn("Cannot write {}: {}", services.keys().rebuild(), e.getMessage());
         }
+    }
+
+    private RebuildRecord toRecord(RebuildManifest manifest) {
+        return new RebuildRecord(
+                manifest.clusterId(),
+                manifest.sourceRevision(),
+                manifest.sourceIndex(),
+                manifest.sourceIndex() > 0 ? run.checkpoint().clusterId() : null);
     }
 
     private String oldDataSuffix() {
@@ -445,11 +553,38 @@ services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::ad
             member.linearizableRead(CALL_TIMEOUT);
             MemberList members = member.members(CALL_TIMEOUT);
             run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
+            disarmInheritedAlarms(member, members);
             otherClusters.switchTo(members);
             newMembers = members.voters();
             return Optional.empty();
         } catch (EtcdException e) {
             return Optional.of(e);
+        }
+    }
+
+    /**
+     * Disarms the alarms of members that no longer exist, which would block every write and every join. etcd raises
+     * NOSPACE again if it still applies. CORRUPT in the member's own data is left to the operator, who may have chosen
+     * the member that was at fault.
+     */
+    private void disarmInheritedAlarms(EtcdConnection member, MemberList members) throws EtcdException {
+        try {
+            boolean fromBackup = restoredData
+                    .readManifest()
+                    .map(manifest -> manifest.parameters().backup())
+                    .isPresent();
+            for (Alarm alarm : member.alarms(CALL_TIMEOUT)) {
+                if (members.find(alarm.member()).isEmpty() && (alarm.isNoSpace() || fromBackup)) {
+                    member.disarm(alarm, CALL_TIMEOUT);
+                    run.reportProgress("disarmed the alarm " + alarm.kind() + " of the old cluster");
+                }
+            }
+        } catch (IOException | EtcdException e) {
+            if (e instanceof EtcdException failure && failure.kind() != EtcdException.Kind.PERMISSION_DENIED) {
+                throw failure;
+            }
+            // A retry would not help, and health reports an alarm that remains.
+            log.warn("Cannot disarm the alarms of the old cluster: {}", e.getMessage());
         }
     }
 
@@ -466,23 +601,6 @@ services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::ad
         }
     }
 
-    private SourceView describeSource(RebuildContext context) throws EtcdException {
-        ClusterView cluster = context.observation().cluster();
-        Optional<RebuildRecord> record =
-                cluster.localMember().filter(cluster.servingVoters()::contains).isPresent()
-                        ? inspector.readRecord(cluster)
-                        : Optional.empty();
-        return new SourceView(
-                context.source().revision(),
-                context.unappliedWrites(),
-                cluster.localMember().stream()
-                        .flatMap(member -> member.clientUrls().stream())
-                        .sorted(Comparator.comparing(url -> EtcdSettings.isLoopbackOrWildcard(List.of(url))))
-                        .map(URI::toString)
-                        .toList(),
-                record.map(RebuildRecord::revision).orElse(null));
-    }
-
     private OperationResult reportPlan() throws InterruptedException {
         OperationEvents events = run.events();
         enterDryRun();
@@ -495,10 +613,12 @@ services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::ad
         RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
         evidence.context().peers().forEach(peer -> events.reportProgress(peer.describe()));
         try {
-            events.setSource(describeSource(evidence.context()));
-        } catch (EtcdException e) {
+            events.setSource(check.describeSource(
+                    evidence.context(),
+                    check.readContents(backup, replacement.stagingEtcd().version())));
+        } catch (EtcdException | IOException e) {
             // Without it, a client does not take this cluster for one that has yet to be rebuilt.
-            events.reportProgress("cannot read " + services.keys().rebuild() + ": " + e.getMessage());
+            events.reportProgress("cannot describe the data: " + e.getMessage());
         }
         List<GateView> gates = checkGates(evidence);
         if (Gate.containsOnly(GateId.NO_QUORUM, Gate.failed(gates))) {

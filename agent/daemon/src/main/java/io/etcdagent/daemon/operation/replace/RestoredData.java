@@ -3,9 +3,11 @@ package io.etcdagent.daemon.operation.replace;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
@@ -16,6 +18,7 @@ import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.DataDirectory.PinnedStaging;
 import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.files.Sha256;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
@@ -26,17 +29,24 @@ import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalWrites;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.SourceContents;
+import io.etcdagent.protocol.SourceContents.UserDigest;
+import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -60,7 +70,14 @@ public final class RestoredData {
     /** Describes the staged data. Nothing is installed without this file. */
     private static final String MANIFEST_NAME = "manifest.json";
 
+    private static final String NO_TOOL =
+            "The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH."
+                    + " Install it, or copy it to /usr/local/bin.";
+
     private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
+
+    /** Keeps a request with the users well below the limit of the API. */
+    private static final int MAX_USERS = 200;
 
     private static final long MAX_QUICK_CHECK_BYTES = 256L << 20;
 
@@ -97,6 +114,7 @@ public final class RestoredData {
             String clusterId) {}
 
     private final Optional<LocalMember> member;
+    private final AtomicFile recordFile;
     private final Path backupDirectory;
     private final List<Path> toolDirectories;
     private final ProcessLauncher launcher;
@@ -108,8 +126,13 @@ public final class RestoredData {
      * @param toolDirectories the directories to search for the restore tool, in order of preference
      */
     public RestoredData(
-            Optional<LocalMember> member, Path backupDirectory, List<Path> toolDirectories, ProcessLauncher launcher) {
+            Optional<LocalMember> member,
+            Path stateDirectory,
+            Path backupDirectory,
+            List<Path> toolDirectories,
+            ProcessLauncher launcher) {
         this.member = member;
+        this.recordFile = new AtomicFile(stateDirectory.resolve("rebuild.json"));
         this.backupDirectory = backupDirectory;
         this.toolDirectories = List.copyOf(toolDirectories);
         this.launcher = launcher;
@@ -117,7 +140,6 @@ public final class RestoredData {
 
     // ---- the source ----
 
-    /** Returns the name of a member according to etcd's settings, or else the host of its peer URL. */
     /** Returns the names of the other members by peer URL, according to etcd's settings. */
     Map<URI, String> configuredPeers() {
         return member.map(LocalMember::initialPeers).orElse(Map.of());
@@ -177,16 +199,86 @@ public final class RestoredData {
                                     .lastModifiedTime()
                                     .toInstant()
                                     .truncatedTo(ChronoUnit.SECONDS)
-                            + "; members: " + String.join(", ", names) + ")",
+                            + "; members: " + String.join(", ", names)
+                            + (info.alarms().isEmpty() ? "" : "; alarms: " + String.join(", ", info.alarms())) + ")",
                     info.revision(),
                     index,
                     members,
+                    SourceCondition.INTACT,
                     findBlocker(info));
         } catch (IOException | CorruptionException e) {
-            return DataSource.unreadable("Cannot use the source data: " + FileErrors.describe(e) + "."
-                    + (backup.isPresent() && e instanceof FileSystemException
-                            ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
-                            : ""));
+            return DataSource.unreadable(
+                    conditionOf(e),
+                    "Cannot use the source data: " + FileErrors.describe(e) + "."
+                            + (backup.isPresent() && e instanceof FileSystemException
+                                    ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
+                                    : ""));
+        }
+    }
+
+    private static SourceCondition conditionOf(Exception readError) {
+        if (readError instanceof CorruptionException) {
+            return SourceCondition.CORRUPT;
+        }
+        return readError instanceof NoSuchFileException ? SourceCondition.MISSING : SourceCondition.UNREADABLE;
+    }
+
+    /**
+     * Like {@link #source}, but also asks etcdctl whether it can restore. That of etcd 3.6 cannot, whatever the data's
+     * version.
+     */
+    DataSource sourceWithToolCheck(Optional<String> backup) {
+        DataSource source = source(backup);
+        try {
+            boolean usable = source.error().isPresent()
+                    || requireTool().endsWith("etcdutl")
+                    || readToolHelp().contains("--data-dir");
+            return usable ? source : source.withError(NO_TOOL);
+        } catch (IOException e) {
+            return source.withError("Cannot run the restore tool: " + FileErrors.describe(e) + ".");
+        }
+    }
+
+    /** Describes the source for the hosts that will join. */
+    SourceContents sourceContents(Optional<String> backup, Optional<EtcdVersion> version) throws IOException {
+        return readContents(sourceFile(backup), /* mayShrink= */ backup.isPresent(), version);
+    }
+
+    /** Describes the staged data for the hosts that will join. */
+    SourceContents stagedContents(Optional<EtcdVersion> version) throws IOException {
+        return readContents(stagedFile(), /* mayShrink= */ false, version);
+    }
+
+    private static SourceContents readContents(Path file, boolean mayShrink, Optional<EtcdVersion> version)
+            throws IOException {
+        MvccStore.Info info = query(file, MvccStore::info);
+        List<UserDigest> users = query(file, MvccStore::users).stream()
+                .map(user -> new UserDigest(
+                        digest(user.name()),
+                        digest(user.passwordHash()),
+                        user.roles().contains("root")))
+                .sorted(Comparator.comparing(user -> !user.root()))
+                .limit(MAX_USERS)
+                .toList();
+        return new SourceContents(
+                info.usedBytes(),
+                mayShrink,
+                version.map(EtcdVersion::toString).orElse(null),
+                info.authentication(),
+                users);
+    }
+
+    /** Returns the first 64 bits of the text's SHA-256, in hexadecimal. */
+    static String digest(String text) {
+        return HexFormat.of()
+                .formatHex(Sha256.newDigest().digest(text.getBytes(StandardCharsets.UTF_8)), 0, Long.BYTES);
+    }
+
+    private static <T> T query(Path file, MvccStore.Query<T> query) throws IOException {
+        try {
+            return MvccStore.read(file, query).value();
+        } catch (CorruptionException e) {
+            throw new IOException("Cannot read " + file + ": " + e.getMessage(), e);
         }
     }
 
@@ -214,7 +306,7 @@ public final class RestoredData {
         }
     }
 
-    private Optional<RebuildSource> findLatestBackup() {
+    Optional<RebuildSource> findLatestBackup() {
         try {
             return BackupFiles.list(backupDirectory).stream()
                     .filter(backup -> !backup.corrupt()
@@ -252,8 +344,7 @@ public final class RestoredData {
         boolean requiresEtcdutl = info.storageVersion().isPresent();
         Optional<Path> tool = findRestoreTool(toolDirectories);
         if (tool.isEmpty() || (requiresEtcdutl && !tool.get().endsWith("etcdutl"))) {
-            return Optional.of("The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH."
-                    + " Install it, or copy it to /usr/local/bin.");
+            return Optional.of(NO_TOOL);
         }
         Optional<String> blocker = launcher.blocker(tool.get());
         if (blocker.isPresent()) {
@@ -282,7 +373,7 @@ public final class RestoredData {
                 .findFirst();
     }
 
-    private DataDirectory data() throws IOException {
+    DataDirectory data() throws IOException {
         return new DataDirectory(dataDirectory(), requireMember().walDirectory());
     }
 
@@ -301,7 +392,7 @@ public final class RestoredData {
     // ---- restoring ----
 
     /** Returns the value for {@code --initial-cluster}, with this node as the only member. */
-    private String initialCluster() throws IOException {
+    String initialCluster() throws IOException {
         LocalMember local = requireMember();
         String name = local.settings().name().value();
         return local.peerUrls().stream().map(url -> name + "=" + url).collect(Collectors.joining(","));
@@ -313,14 +404,18 @@ public final class RestoredData {
 
     /** Returns whether the restore tool can bump the revision, which etcd supports as of 3.4.27 and 3.5.10. */
     boolean canBumpRevision() throws IOException {
+        String options = readToolHelp();
+        return options.contains("--bump-revision") && options.contains("--mark-compacted");
+    }
+
+    private String readToolHelp() throws IOException {
         List<String> argv = restoreCommand();
         argv.add("--help");
         Command.Result help = runTool(argv, HELP_TIMEOUT);
         if (!help.succeeded()) {
             throw new IOException(String.join(" ", argv) + " failed with exit status " + help.exitStatus());
         }
-        String options = help.stdout() + help.stderr();
-        return options.contains("--bump-revision") && options.contains("--mark-compacted");
+        return help.stdout() + help.stderr();
     }
 
     /**
@@ -335,9 +430,12 @@ public final class RestoredData {
     }
 
     private List<String> restoreCommand() throws IOException {
-        Path tool = findRestoreTool(toolDirectories)
+        return new ArrayList<>(List.of(requireTool().toString(), "snapshot", "restore"));
+    }
+
+    private Path requireTool() throws IOException {
+        return findRestoreTool(toolDirectories)
                 .orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
-        return new ArrayList<>(List.of(tool.toString(), "snapshot", "restore"));
     }
 
     private Command.Result runTool(List<String> argv, Duration timeout) throws IOException {
@@ -364,19 +462,45 @@ public final class RestoredData {
         }
         // Moving the old data aside is irreversible, so verify that the new data exists.
         if (!result.succeeded() || !data.acceptRestored()) {
-            throw new IOException("Cannot restore " + file + ": "
-                    + result.stderr()
-                            .lines()
-                            .filter(line -> line.startsWith("Error"))
-                            .findFirst()
-                            .orElse("exit status " + result.exitStatus()));
+            throw new IOException("Cannot restore " + file + ": " + describeFailure(result));
         }
-        try {
-            return MvccStore.read(MemberFiles.databaseFile(data.staging().path()), MvccStore::info)
-                    .value()
-                    .revision();
-        } catch (CorruptionException e) {
-            throw new IOException("Cannot read the data restored from " + file + ": " + e.getMessage(), e);
+        return stagedInfo().revision();
+    }
+
+    private static String describeFailure(Command.Result result) {
+        return result.stderr()
+                .lines()
+                .filter(line -> line.startsWith("Error"))
+                .findFirst()
+                .orElse("exit status " + result.exitStatus());
+    }
+
+    MvccStore.Info stagedInfo() throws IOException {
+        return query(stagedFile(), MvccStore::info);
+    }
+
+    private Path stagedFile() throws IOException {
+        return MemberFiles.databaseFile(data().staging().path());
+    }
+
+    /** Rewrites the staged database without its free pages. No etcd may have it open. */
+    void defragmentStaged() throws IOException {
+        // The copy must not fill the disk under a member that still serves.
+        long requiredBytes = stagedInfo().usedBytes() + MemberData.MARGIN_BYTES / 2;
+        if (data().usableSpace() < requiredBytes) {
+            throw new IOException("Shrinking the restored data to etcd's quota needs another "
+                    + FileSize.format(requiredBytes) + " in " + dataDirectory());
+        }
+        try (PinnedStaging staging = data().pinStaging()) {
+            Command.Result result = runTool(
+                    List.of(
+                            requireTool().toString(),
+                            "defrag",
+                            "--data-dir=" + staging.directory().path()),
+                    RESTORE_TIMEOUT);
+            if (!result.succeeded()) {
+                throw new IOException("Cannot defragment the restored data: " + describeFailure(result));
+            }
         }
     }
 
@@ -407,6 +531,22 @@ public final class RestoredData {
                 .orElseThrow(() -> new IOException("The restored data has no WAL"));
     }
 
+    /** Keeps the proof of a rebuild on this host, where no alarm or lost quorum can prevent writing it. */
+    void writeRecord(RebuildRecord record) throws IOException {
+        recordFile.write(VersionedJson.write(record));
+    }
+
+    /**
+     * Returns the record of the latest rebuild on this host, unless the member's data is missing or of another cluster.
+     */
+    Optional<RebuildRecord> findInstalledRecord() throws IOException {
+        LocalData local = LocalData.read(walDirectory());
+        return readJson(recordFile, RebuildRecord.class)
+                .filter(record -> local.cluster()
+                        .map(id -> id.hex().equals(record.clusterId()))
+                        .orElse(!local.isAbsent()));
+    }
+
     /** Marks the staged data as complete. */
     void writeManifest(RebuildManifest manifest) throws IOException {
         manifestFile().write(VersionedJson.write(manifest));
@@ -415,13 +555,16 @@ public final class RestoredData {
 
     /** Returns the manifest, or empty if there is no complete staged data. */
     Optional<RebuildManifest> readManifest() throws IOException {
-        AtomicFile file = manifestFile();
+        return readJson(manifestFile(), RebuildManifest.class);
+    }
+
+    private static <T extends Record> Optional<T> readJson(AtomicFile file, Class<T> type) throws IOException {
         Optional<String> json = file.read();
         try {
             return json.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(VersionedJson.read(
-                            json.get(), RebuildManifest.class, file.path().toString()));
+                    : Optional.of(
+                            VersionedJson.read(json.get(), type, file.path().toString()));
         } catch (CoordinationException e) {
             throw new IOException(e.getMessage(), e);
         }

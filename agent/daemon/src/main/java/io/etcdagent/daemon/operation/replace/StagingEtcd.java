@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.decision.nextstart.HostPreflight.NextStartReader;
+import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdOutput;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -12,6 +13,7 @@ import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.DataDirectory.PinnedStaging;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.io.InputStream;
@@ -22,6 +24,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
@@ -32,11 +35,12 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>The process is a child of the agent, and systemd kills it with the agent. The process receives only the settings
  * that it needs to replicate from its peers. It serves no clients, because its only client listener is a socket in the
- * staging directory.
+ * staging directory. A restore uses it too, to prove that etcd can run the staged data.
  */
 public final class StagingEtcd {
 
     private static final Duration KILL_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration VERSION_TIMEOUT = Duration.ofSeconds(10);
     private static final int MAX_LOG_LINES = 200;
 
     /**
@@ -163,6 +167,36 @@ public final class StagingEtcd {
                 settings.walDirectory().value());
     }
 
+    /** Returns the version of the unit's etcd, or empty if the agent cannot run it. */
+    Optional<EtcdVersion> version() {
+        try {
+            return check() instanceof JoinSupport.Supported supported
+                    ? EtcdOutput.findVersion(launcher.run(
+                                    new Command(List.of(supported.program().toString(), "--version"), VERSION_TIMEOUT))
+                            .stdout())
+                    : Optional.empty();
+        } catch (IOException ignored) {
+            // The preflight runs the same program, and reports the error.
+            return Optional.empty();
+        }
+    }
+
+    /** Returns the quota of the unit's next start, or empty if it is disabled or unknown. */
+    OptionalLong unitQuota() {
+        try {
+            NextStart nextStart = reader.read();
+            return nextStart.isComplete() ? LocalMember.quotaBytes(nextStart.settings()) : OptionalLong.empty();
+        } catch (UnitException ignored) {
+            // The gate of the unit's state reports the error.
+            return OptionalLong.empty();
+        }
+    }
+
+    /** Starts etcd on the staged data of a single member. It opens no port, so the unit's etcd may be running. */
+    Instance startIsolated(DataDirectory data, String initialCluster) throws IOException {
+        return start(data, initialCluster, Map.of("listen-peer-urls", "unix://peer:0"));
+    }
+
     /**
      * Starts etcd on the staging directory of the data, which must exist. The caller must close the result.
      *
@@ -170,6 +204,11 @@ public final class StagingEtcd {
      * @throws IOException if {@link #check} would fail or the process cannot be started
      */
     Instance start(DataDirectory data, String initialCluster) throws IOException {
+        return start(data, initialCluster, Map.of());
+    }
+
+    private Instance start(DataDirectory data, String initialCluster, Map<String, String> otherSettings)
+            throws IOException {
         NextStart nextStart;
         try {
             nextStart = reader.read();
@@ -182,21 +221,21 @@ public final class StagingEtcd {
         }
         PinnedStaging pinned = data.pinStaging();
         try {
-            return start(supported.program(), nextStart.settings(), pinned, initialCluster);
+            Map<String, String> settings = settings(nextStart.settings(), pinned.directory(), initialCluster);
+            settings.putAll(otherSettings);
+            return start(supported.program(), settings, pinned);
         } catch (IOException e) {
             pinned.close();
             throw e;
         }
     }
 
-    private Instance start(Path program, EtcdSettings unit, PinnedStaging pinned, String initialCluster)
-            throws IOException {
+    private Instance start(Path program, Map<String, String> settings, PinnedStaging pinned) throws IOException {
         DataDirectory staging = pinned.directory();
         Path logFile = staging.path().resolve("etcd.log");
         List<String> argv = List.of(program.toString(), "--data-dir=" + staging.path());
         Map<String, String> environment = new HashMap<>();
-        settings(unit, staging, initialCluster)
-                .forEach((flag, value) -> environment.put(EtcdSettings.variable(flag), value));
+        settings.forEach((flag, value) -> environment.put(EtcdSettings.variable(flag), value));
         Files.write(logFile, new byte[0]);
         InputStream output = Files.newInputStream(logFile);
         try {

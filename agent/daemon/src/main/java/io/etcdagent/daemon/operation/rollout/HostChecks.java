@@ -172,7 +172,7 @@ public final class HostChecks {
                 ? List.of(GateView.pass(
                         GateId.ALL_HOSTS_CHECKED,
                         target.isPresent()
-                                ? "The hook, settings and data of every host are ready for the upgrade."
+                                ? "Every host has answered, and none has found an obstacle to the upgrade."
                                 : "The hook can run on "
                                         + members.stream()
                                                 .map(member -> NextStep.sanitizeName(member.name()))

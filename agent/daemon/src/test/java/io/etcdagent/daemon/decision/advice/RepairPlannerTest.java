@@ -55,6 +55,7 @@ import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.EnumSet;
@@ -442,9 +443,10 @@ final class RepairPlannerTest {
         if (state.target().quorum() != Quorum.SERVING
                 && !state.cluster().isSplit()
                 && commands.stream()
-                        .anyMatch(command -> command.startsWith(CTL + "rebuild")
-                                && (!command.endsWith("--dry-run")
-                                        || world.complication() == Complication.SHORT_OUTAGE))) {
+                        .anyMatch(
+                                command -> (command.startsWith(CTL + "rebuild") || command.startsWith(CTL + "restore"))
+                                        && (!command.endsWith("--dry-run")
+                                                || world.complication() == Complication.SHORT_OUTAGE))) {
             return Optional.of("a rebuild is suggested too early, or without a dry run");
         }
         NextStep step = plan.steps().get(0);
@@ -507,7 +509,7 @@ final class RepairPlannerTest {
                         Set.of());
             case "alarms" -> ClearAlarmGates.check(target, new LockState.Free(), host.record());
             case "join" -> joinGates(world, host, target);
-            case "rebuild" -> rebuildGates(world, host);
+            case "rebuild", "restore" -> rebuildGates(world, host);
             case "accept-rollback" ->
                 target.quorum() == Quorum.SERVING && target.alarms().isEmpty() && !target.isSplit()
                         ? List.of()
@@ -565,7 +567,7 @@ final class RepairPlannerTest {
                                 .map(MemberList::quorum)
                                 .orElse(1),
                         new RebuildGates.LocalState(world.process() == ProcessState.RUNNING, OptionalLong.of(9)),
-                        new RebuildGates.DataSource("db", 9, 9, List.of(), Optional.empty()),
+                        new RebuildGates.DataSource("db", 9, 9, List.of(), SourceCondition.INTACT, Optional.empty()),
                         new RebuildGates.Lag(OptionalLong.of(9), 9),
                         new RebuildGates.WalState.Backlog(0),
                         Optional.empty(),

@@ -682,7 +682,7 @@ final class DiagnosisTest {
                 List.of(ROLLED_BACK, NO_QUORUM),
                 crashLooping(1, 2).walEndingAt(ROLLED_BACK_INDEX).withLog(ROLLED_BACK_LINE)));
 
-        assertTrue(cause.nextSteps().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
+        assertTrue(cause.nextSteps().toString().contains("etcd-agentctl restore "), cause::toString);
     }
 
     @Test

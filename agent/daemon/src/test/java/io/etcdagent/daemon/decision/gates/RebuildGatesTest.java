@@ -26,6 +26,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
@@ -45,7 +46,7 @@ class RebuildGatesTest {
     private Map<URI, MemberList> otherClusters = Map.of();
     private List<Peer> peers = List.of(unresponsivePeer(DEAD), unresponsivePeer(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
-    private DataSource source = new DataSource("db", 41, 50, List.of(), Optional.empty());
+    private DataSource source = new DataSource("db", 41, 50, List.of(), SourceCondition.INTACT, Optional.empty());
     private Lag lag = new Lag(OptionalLong.of(50), 50);
     private WalState wal = new WalState.Backlog(0);
     private Optional<String> corruption = Optional.empty();
@@ -234,7 +235,7 @@ class RebuildGatesTest {
 
     @Test
     void dataSource_unreadable_fails() {
-        source = DataSource.unreadable("There is no usable data: /data does not exist.");
+        source = DataSource.unreadable(SourceCondition.MISSING, "There is no usable data: /data does not exist.");
 
         assertEquals(GateId.DATA_SOURCE.wireName(), GateNames.join(failedGates(Set.of())));
         assertHardFailure(GateId.DATA_SOURCE);

@@ -206,9 +206,9 @@ class StartGatesTest extends AbstractGatesTest {
                 .servedBy(id(9), OTHER_CLUSTER)
                 .alarm(1, "CORRUPT")
                 .settle(Duration.ofSeconds(2));
-        // The operation checks that gate once these have passed.
+        // The operation checks the connectivity once these have passed, and the rebuild before the start.
         assertEquals(
-                Set.of(GateId.NO_ALARM, GateId.SETTLED, GateId.PEER_CONNECTIVITY),
+                Set.of(GateId.NO_ALARM, GateId.SETTLED, GateId.PEER_CONNECTIVITY, GateId.NOT_REBUILT),
                 GateId.findAll(GateId.overridableNames(OperationKind.START)));
         assertOverridden(soft, allFailing, Set.of());
     }

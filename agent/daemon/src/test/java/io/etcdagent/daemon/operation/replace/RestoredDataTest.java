@@ -44,7 +44,8 @@ class RestoredDataTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty());
-        return new RestoredData(Optional.of(member), directory.resolve("backups"), List.of(), new ProcessLauncher());
+        return new RestoredData(
+                Optional.of(member), directory, directory.resolve("backups"), List.of(), new ProcessLauncher());
     }
 
     private void write(String file, String content) throws IOException {

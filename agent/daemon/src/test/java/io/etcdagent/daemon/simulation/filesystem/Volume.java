@@ -6,6 +6,7 @@ import java.nio.file.attribute.FileStoreAttributeView;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.Random;
 import java.util.function.Supplier;
 
@@ -30,6 +31,7 @@ public final class Volume extends FileStore {
     private long inodeCount;
     private long changeCount;
     private boolean full;
+    private long freeBytes = FREE_BYTES;
 
     Volume(long device, Supplier<Instant> clock) {
         this.device = device;
@@ -48,6 +50,11 @@ public final class Volume extends FileStore {
     /** While the volume is full, the agent can rename and delete files, but not create or write them. */
     public void setFull(boolean newFull) {
         full = newFull;
+    }
+
+    /** Sets the free space that is reported, or restores the default. Writes succeed regardless. */
+    public void limitUsableSpace(OptionalLong bytes) {
+        freeBytes = bytes.orElse(FREE_BYTES);
     }
 
     /** Returns a number that increases with every change to a directory. */
@@ -128,7 +135,7 @@ public final class Volume extends FileStore {
 
     @Override
     public long getUsableSpace() {
-        return full ? 0 : FREE_BYTES;
+        return full ? 0 : freeBytes;
     }
 
     @Override

@@ -1,0 +1,24 @@
+package io.etcdagent.ctl.rebuild;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+
+/** The person who runs the procedure. */
+public interface Operator {
+
+    /** Announces the next step, in one sentence. */
+    void showProgress(String message);
+
+    /** Shows the state of each host, and either what will be lost or what stands in the way. */
+    void showPlan(RebuildPlan plan);
+
+    /** Asks for the names of the members whose data is given up, and returns whether the answer has them all. */
+    boolean confirmLoss(List<String> members) throws IOException;
+
+    /** Called before the first change on any host. An interruption after it leaves the procedure unfinished. */
+    void onFirstChange();
+
+    /** Waits before the hosts are asked again. */
+    void sleep(Duration duration) throws InterruptedException;
+}

@@ -1,0 +1,57 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.decision.assessment.DataContents;
+import io.etcdagent.daemon.decision.gates.JoinGates;
+import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
+import io.etcdagent.daemon.decision.gates.RestoreGates;
+import io.etcdagent.daemon.operation.GateStage;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.SourceContents;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+
+/**
+ * Evaluates those gates of a join that can be known before its cluster exists; see {@link RebuildStep#CHECK_JOIN}. It
+ * changes nothing. The client has the gates of the unit and the preflight from the dry run of the rebuild on this host.
+ */
+public final class FutureJoinCheck extends Operation {
+
+    private final ReplacementServices replacement;
+
+    public FutureJoinCheck(OperationRun run, OperationServices services, ReplacementServices replacement) {
+        super(run, services);
+        this.replacement = replacement;
+    }
+
+    @Override
+    protected OperationResult run() {
+        return dryRun();
+    }
+
+    @Override
+    protected List<GateView> checkGates(GateStage stage) {
+        SourceContents contents = Objects.requireNonNull(stage.request().contents());
+        HostState host = new HostState(
+                observer.observe(),
+                localEtcd.configuredMember().orElseThrow(),
+                replacement.stagingEtcd().check(),
+                DataContents.UNKNOWN,
+                localEtcd.unit().manualCommands());
+        // The new members have the addresses and the certificates of the old ones.
+        List<String> peerErrors =
+                replacement.peerCheck().checkOutbound(host.observation().cluster(), host.isEtcdDown());
+        List<GateView> gates = new ArrayList<>(JoinGates.checkInAdvance(
+                host, peerErrors, replacement.memberData().check(contents.bytes(), 0)));
+        gates.addAll(RestoreGates.checkFit(
+                contents,
+                new RebuildCheck(services, replacement).describeHost(),
+                /* joins= */ true,
+                stage.overrides()));
+        return gates;
+    }
+}

@@ -1,0 +1,74 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.RebuildStep;
+import java.io.IOException;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * Takes this host out of a rebuild that has not happened; see {@link RebuildStep#RELEASE}. Its success on the source is
+ * the client's proof that the old members may be started again. Can be repeated after a crash.
+ */
+public final class RebuildReleaseOperation extends Operation {
+
+    private final ReplacementServices replacement;
+
+    public RebuildReleaseOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
+        super(run, services);
+        this.replacement = replacement;
+    }
+
+    @Override
+    protected OperationResult run() {
+        OperationStore store = services.coordination().store();
+        try {
+            if (store.mayHaveCommittedRebuild() || hasNewCluster()) {
+                return OperationResult.refused(
+                        OperationKind.REBUILD,
+                        List.of(GateView.fail(
+                                GateId.NOT_REBUILT, "The rebuild on this host is past its point of no return.")));
+            }
+            replacement.participant().release();
+            Optional<OperationCheckpoint> stored = store.read();
+            if (stored.flatMap(OperationCheckpoint::findUnfinished)
+                    .filter(OperationCheckpoint::isCommittedMembershipChange)
+                    .isEmpty()) {
+                // An agent that has restarted since the preparation no longer knows that the staged data is of that.
+                replacement.restoredData().deleteStaged();
+            }
+            if (run.request().step() == RebuildStep.RELEASE_AND_START) {
+                lifecycle.starter().startOrFail();
+            }
+            if (stored.isPresent() && stored.get().isStopForRebuild()) {
+                store.write(stored.get().afterUndo(OperationState.CANCELED));
+            }
+            return OperationResult.of(OperationState.SUCCEEDED, run.node().memberName() + " keeps its old data.");
+        } catch (IOException | UnitException | OperationStoreException e) {
+            return OperationResult.of(
+                    OperationState.FAILED,
+                    Notice.of("Cannot go back to the old data.").withDetail(FileErrors.describe(e)));
+        }
+    }
+
+    private boolean hasNewCluster() throws IOException {
+        return replacement
+                .restoredData()
+                .findInstalledRecord()
+                .filter(record -> !record.clusterId().equals(run.request().cluster()))
+                .isPresent();
+    }
+}
