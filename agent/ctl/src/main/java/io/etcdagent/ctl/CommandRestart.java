@@ -28,8 +28,9 @@ import java.util.stream.Collectors;
  * {@code restart -- COMMAND}: a stop, the caller's command, and a start, on each selected host in turn. The agent only
  * sees the stop and the start, so if this process is killed, the member stays under maintenance.
  *
- * <p>Invariant: the command runs on the host of the stopped member. etcd is not started while it runs, and is started
- * once it has ended, however it has. For another host, this class only waits for the turn; see {@link RemoteRestart}.
+ * <p>Invariant: the command runs on the host of the stopped member. This class does not start etcd while it runs, and
+ * starts it once it has ended, however it has. If something else has started etcd meanwhile, the command's changes
+ * still take effect. For another host, this class only waits for the turn; see {@link RemoteRestart}.
  */
 final class CommandRestart {
 
@@ -170,15 +171,52 @@ final class CommandRestart {
         return result;
     }
 
-    private ExitCode runCommandAndStart(NodeHealth node) throws CommandException, InterruptedException {
+    private ExitCode runCommandAndStart(NodeHealth node) throws AgentException, CommandException, InterruptedException {
         Optional<String> failure =
                 interruption.isRequested() ? Optional.of("The command was not run.") : runCommand(node);
         interruption.setListener(() -> terminal.printError("Exiting once etcd has been started."));
+        boolean startedEarly = isEtcdRunning();
         OperationView start = start(node);
         interruption.setListener(() -> {});
         runner.printResult(start);
         failure.ifPresent(message -> terminal.printError(Color.RED.apply(message)));
-        return start.state() == OperationState.SUCCEEDED && failure.isEmpty() ? ExitCode.OK : ExitCode.FAILED;
+        if (start.state() != OperationState.SUCCEEDED || failure.isPresent()) {
+            return ExitCode.FAILED;
+        }
+        if (!startedEarly) {
+            return ExitCode.OK;
+        }
+        terminal.printError(
+                "Warning: etcd was started while the command ran, by the command or by a service that needs etcd.");
+        return isRestartPending() ? restartAgain(node) : ExitCode.OK;
+    }
+
+    private boolean isEtcdRunning() throws CommandException {
+        try {
+            return ctl.host().checkHealth().node().unit().mainPid() != 0;
+        } catch (AgentException ignored) {
+            // The command is restarting the agent. If a restart is still pending, health will show it.
+            return false;
+        }
+    }
+
+    /** Returns whether etcd's binary or settings have changed since it started. */
+    private boolean isRestartPending() throws AgentException, CommandException, InterruptedException {
+        return !runner.runQuietly(restart.withIfRequired(true).withDryRun(true)).skipped();
+    }
+
+    /** Applies what the command has changed after etcd's early start. It waits for its turn like the first stop. */
+    private ExitCode restartAgain(NodeHealth node) throws AgentException, CommandException, InterruptedException {
+        terminal.printError("It may not have the command's changes yet, so it is restarted once more.");
+        OperationView result = stopInTurn(ctl.host(), node).orElse(null);
+        if (result == null) {
+            return ExitCode.FAILED;
+        }
+        if (result.state() == OperationState.SUCCEEDED) {
+            result = start(node);
+        }
+        runner.printResult(result);
+        return result.state() == OperationState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
     }
 
     /**
@@ -217,8 +255,7 @@ final class CommandRestart {
     private OperationView stop(AgentHost host, NodeHealth node) throws CommandException, InterruptedException {
         try {
             OperationView stop = runner.submitPatiently(
-                    OperationRunner.derive(restart, OperationKind.STOP).withAllowOutage(restart.allowOutage()),
-                    GATE_TIMEOUT);
+                    restart.derive(OperationKind.STOP).withAllowOutage(restart.allowOutage()), GATE_TIMEOUT);
             interruption.setListener(() -> cancel(host, stop));
             return runner.follow(stop);
         } catch (AgentException e) {
@@ -281,7 +318,8 @@ final class CommandRestart {
     /** Returns the failure, if any. */
     private Optional<String> runCommand(NodeHealth node) throws InterruptedException {
         String line = command.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
-        terminal.printError(Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
+        terminal.printError(
+                Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
         ProcessBuilder builder = new ProcessBuilder(command).inheritIO();
         // etcd and the agent would take a variable that begins with ETCD_ for a setting.
         builder.environment().put("MEMBER_NAME", node.memberName());
@@ -301,8 +339,8 @@ final class CommandRestart {
     /** Starts the local member. Waits for the agent, which the command may have restarted. */
     private OperationView start(NodeHealth node) throws CommandException, InterruptedException {
         try {
-            return runner.follow(runner.submitPatiently(
-                    OperationRunner.derive(restart, OperationKind.START), EventFollower.RECONNECT_TIMEOUT));
+            return runner.follow(
+                    runner.submitPatiently(restart.derive(OperationKind.START), EventFollower.RECONNECT_TIMEOUT));
         } catch (AgentException e) {
             throw mayBeStopped(node, e);
         }
