@@ -20,11 +20,12 @@ short_cpu := unit simulation disasters
 short_clusters := golden integration quickstart
 
 ci_cpu := shellcheck image-jvm lint image-tools style package-jvm
+# One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_clusters := hosts-jvm remote-jvm
 
 long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
-long_clusters := golden-long guard debian runbook remote integration-long integration-3.4 faults integration-extra upgrade \
+long_clusters := golden-long guard debian runbook remote restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
 # These jobs run five or more JVM agents.
@@ -40,7 +41,7 @@ short:
 
 ci: short
 	$(stage) -j $(CPU_JOBS) $(ci_cpu)
-	$(stage) -j $(CLUSTER_JOBS) $(ci_clusters)
+	$(stage) $(ci_clusters)
 
 all: ci
 	$(stage) -j $(CPU_JOBS) $(long_cpu)
@@ -147,7 +148,7 @@ native := packages image etcd-3.5
 hosts-jvm: package-jvm image-jvm etcd-3.5
 	$(job) hosts 20 host_tests 600 --runtime jvm
 remote-jvm: package-jvm image-tools etcd-3.5
-	$(job) hosts 20 host_tests 600 --runtime jvm --etcd 3.5 remote_command_through_list remote_restore_running_cluster
+	$(job) hosts 20 host_tests 600 --runtime jvm --etcd 3.5 remote_command_through_list restore_whole_cluster
 debian: $(native) etcd-3.6 promtool
 	$(job) hosts 50 host_tests 300 --all
 kubespray: $(native)
@@ -200,6 +201,10 @@ ansible: $(native) image-tools
 	$(job) hosts 30 host_tests 1500 --suite ansible
 remote: $(native) image-tools
 	$(job) hosts 35 host_tests 900 --etcd 3.5 --suite remote
+restore: $(native) image-tools etcd-3.6
+	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite restore
+restore-1 restore-5: restore-%: $(native) image-tools
+	$(job) hosts 8 host_tests 300 --hosts $* restore_whole_cluster
 runbook: $(native) image-tools etcd-3.5.37 etcd-3.6
 	$(job) hosts 50 host_tests 900 --etcd 3.5.37 --suite runbook
 regressions: $(native)

@@ -423,7 +423,7 @@ reports_unknown() {
     for command in health diagnose; do
         output=$(ctl "$1" "$command" 2>&1)
         log "$1# etcd-agentctl $command"$'\n'"$output"
-        output_contains "$2" && ! grep -E 'is unavailable|etcd-agentctl (join|recover|rebuild|start)' <<<"$output" || return 1
+        output_contains "$2" && ! grep -E 'is unavailable|etcd-agentctl (join|recover|rebuild|restore|start)' <<<"$output" || return 1
     done
 }
 

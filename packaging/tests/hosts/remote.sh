@@ -33,6 +33,15 @@ scenario_remote_command_through_list() {
         assert output_contains "--host $sudo_hosts -- sh -c 'exit 3'" && assert member_is_healthy host2
 }
 
+# A service with Requires= restarts while the command runs, and so starts etcd before the command has changed a setting.
+scenario_remote_command_outlasts_early_start() {
+    expected_down=(host2)
+    assert start_dependents host2 &&
+        assert exits_with 0 ctl host2 restart --settle 0 -- sh -c 'systemctl restart requiring && echo ETCD_MAX_TXN_OPS=200 >>/etc/default/etcd' &&
+        assert output_contains 'was started while the command ran' && assert on_host host2 grep -qz MAX_TXN_OPS=200 "/proc/$(main_pid host2 etcd)/environ" &&
+        assert stop_dependents host2
+}
+
 # host2 accepts five new connections, and then hardly any, as with "ufw limit".
 scenario_remote_rate_limit() {
     expected_down=(host2)
@@ -131,11 +140,11 @@ scenario_remote_restore_running_cluster() {
     assert create_operator && assert etcdctl_with_long_timeout host1 put /restored old >/dev/null && assert exits_with 0 ctl host2 backup now &&
         backup=$(grep -o 'etcd-[0-9TZ]*-r[0-9]*[.]db' <<<"$output" | tail -n 1) && assert etcdctl_with_long_timeout host1 put /restored new >/dev/null || return 1
     assert on_host host2 sh -c 'head -c -4096 "/var/lib/etcd-agent/backups/$1" >/srv/cut.db' sh "$backup" &&
-        assert exits_with 3 remotely rebuild --backup /srv/cut.db --accept-loss "$consent" && log "$output" &&
-        assert exits_with 3 remotely rebuild --backup "$backup" --yes && log "$output" &&
-        assert exits_with 3 on_admin etcd-agentctl --host "${ssh_hosts%,*}" rebuild --backup "$backup" --accept-loss "$consent" && assert verify_report || return 1
+        assert exits_with 3 remotely restore /srv/cut.db --accept-loss "$consent" && log "$output" &&
+        assert exits_with 3 remotely restore "$backup" --yes && log "$output" &&
+        assert exits_with 3 on_admin etcd-agentctl --host "${ssh_hosts%,*}" restore "$backup" --accept-loss "$consent" && assert verify_report || return 1
     before=$(count_old_data)
-    interrupt_every_step host2 host1 host3 rebuild --backup "$backup" --accept-loss "$consent" && assert [ "$(count_old_data)" = $((before + 3)) ] &&
+    interrupt_every_step host2 host1 host3 restore "$backup" --accept-loss "$consent" && assert [ "$(count_old_data)" = $((before + 3)) ] &&
         assert [ "$(etcdctl_with_long_timeout host3 get /restored --print-value-only)" = old ] && assert restore_cluster_state
 }
 
@@ -189,9 +198,16 @@ signal_job() {
 
 # interrupt_every_step SOURCE HOST HOST ARGUMENT…: the last run finds nothing to do.
 interrupt_every_step() {
-    local step signal=INT
-    for step in "stop. on $2" "stop. on $3" "rebuild. on $1" "join. on $2" "join. on $3"; do
-        start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" "${@:4}" --settle 0 && signal_job "$signal" "^Operation .*$step" || return 1
+    local name signal=INT
+    # A run that is killed may already have requested the next step, so all breakpoints are set in advance.
+    for name in "${@:1:3}"; do install_breakpoints "$name" && set_breakpoint "$name" start || return 1; done
+    start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" "${@:4}" --settle 0 && signal_job INT '^Preparing' || return 1
+    start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" "${@:4}" --settle 0 &&
+        assert await 180 on_host "$2" test -d "$(data_directory)/.touch" && signal_job KILL '^Stopping' || return 1
+    for name in "${@:1:3}"; do
+        start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" "${@:4}" --settle 0 || return 1
+        await 180 is_at_breakpoint "$name" || fail "the new member on $name was not started: $(cat "$hosts_work/background.out")" || return 1
+        signal_job "$signal" . && clear_breakpoint "$name" || return 1
         if [ "$signal" = INT ]; then signal=KILL; else signal=INT; fi
     done
     assert exits_with 0 remotely "${@:4}" && log "$output" && assert output_contains 'has the members host1, host2, host3. Nothing was changed.'
