@@ -272,6 +272,7 @@ final class OperationCommands {
         private boolean dryRun;
 
         @Mixin
+        @SuppressWarnings("unused") // Scripts may pass --yes, but only --accept-loss is consent.
         final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
         ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup, @Nullable String cluster)

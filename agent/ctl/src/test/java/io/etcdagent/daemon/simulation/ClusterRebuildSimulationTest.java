@@ -212,7 +212,7 @@ class ClusterRebuildSimulationTest {
             }
             Duration duration = scheduler.randomDuration(Duration.ofSeconds(1), Duration.ofSeconds(90));
             switch (random.nextInt(11)) {
-                case 0, 1 -> workstation.turnOff();
+                case 0, 1 -> throw new SimulatedWorkstation.TurnedOffException();
                 case 2 -> workstation.disconnect(host, duration);
                 case 3 -> workstation.delayNextRequest();
                 case 4 -> host.crash(duration);

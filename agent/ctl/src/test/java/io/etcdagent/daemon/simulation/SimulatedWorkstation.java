@@ -40,7 +40,7 @@ final class SimulatedWorkstation implements Operator {
     private static final Duration RETRY_TIMEOUT = Duration.ofMinutes(1);
 
     /** Thrown through the procedure when the workstation is turned off. */
-    private static final class TurnedOffException extends RuntimeException {
+    static final class TurnedOffException extends RuntimeException {
         private static final long serialVersionUID = 1;
     }
 
@@ -90,11 +90,6 @@ final class SimulatedWorkstation implements Operator {
     /** Injects a fault right after the given number of further operations have been submitted in the next run. */
     void afterRequests(int count, Runnable fault) {
         faults.put(requests + count, fault);
-    }
-
-    /** Ends the run. Only for use as a fault. */
-    void turnOff() {
-        throw new TurnedOffException();
     }
 
     void disconnect(SimulatedHost host, Duration duration) {
@@ -186,7 +181,7 @@ final class SimulatedWorkstation implements Operator {
             while (view.state() == OperationState.RUNNING) {
                 if (scheduler.nanos() > deadline) {
                     // The operator loses patience.
-                    turnOff();
+                    throw new TurnedOffException();
                 }
                 sleep(POLL_INTERVAL);
                 view = call(RETRY_TIMEOUT, api -> api.operations().operation(operation.id()));
