@@ -30,7 +30,8 @@ primary_dsn='host=host1,host2,host3 target_session_attrs=read-write'
 # sql DSN STATEMENT
 sql() { on_host host1 psql -XAtq "$1 user=postgres connect_timeout=5" -c "$2" </dev/null; }
 
-# start_patroni HOST: the unit is a hand-written one, and the lease is the shortest that Patroni allows.
+# start_patroni HOST: the unit is a hand-written one, and the timing is Patroni's default. A shorter cycle would often hit
+# a race that no stop of etcd can avoid: Patroni 3.0 demotes its primary if the stop breaks off a request for its lock.
 start_patroni() {
     local root address
     root=$(host_root "$1") address=$(host_address "$1")
@@ -46,7 +47,7 @@ etcd3:
   cert: /etc/patroni/client.pem
   key: /etc/patroni/client-key.pem
 bootstrap:
-  dcs: {ttl: 20, loop_wait: 2, retry_timeout: 9}
+  dcs: {ttl: 30, loop_wait: 10, retry_timeout: 10}
 postgresql:
   listen: '$address:5432'
   connect_address: '$address:5432'
@@ -75,8 +76,8 @@ start_sql_writes() {
 count_sql_writes() { on_host host1 grep -c '^INSERT' /run/sql-writes; }
 has_sql_writes() { [ "$(count_sql_writes)" -ge "$1" ]; }
 
-# Waits for more writes than fit into two of Patroni's cycles.
-await_sql_writes() { await 30 has_sql_writes $(($(count_sql_writes) + 100)); }
+# Waits for more writes than fit into one of Patroni's cycles.
+await_sql_writes() { await 45 has_sql_writes $(($(count_sql_writes) + 220)); }
 
 # Prints each host's role, the start time of its PostgreSQL, and the PID of its Patroni.
 describe_postgres() {
@@ -85,4 +86,11 @@ describe_postgres() {
 }
 
 # postgres_is_undisturbed DESCRIPTION
-postgres_is_undisturbed() { assert await_sql_writes && assert [ "$(describe_postgres)" = "$1" ] && assert has_two_replicas; }
+postgres_is_undisturbed() {
+    local name
+    assert await_sql_writes && assert [ "$(describe_postgres)" = "$1" ] && assert has_two_replicas && return
+    for name in "${cluster_hosts[@]}"; do
+        on_host "$name" journalctl -u patroni -u sql-writer -o cat | grep -vE '^ |no action' | tail -n 40 | sed "s/^/    $name: /" >&2
+    done
+    return 1
+}
