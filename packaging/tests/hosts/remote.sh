@@ -128,7 +128,7 @@ scenario_remote_rebuild_after_two_lost_disks() {
     assert create_operator && assert make_leader host1 && assert exits_with 3 remotely rebuild --accept-loss host2,host3 &&
         assert output_contains 'has a quorum' && before=$(count_old_data) && assert destroy_disks host2 host3 && assert await 30 has_no_leader host1 || return 1
     assert exits_with 3 remotely rebuild --accept-loss host2 && log "$output" && assert output_contains 'given up: host2, host3' &&
-        assert exits_with 3 on_admin etcd-agentctl --timeout 2 --host "$ssh_hosts,ssh://host7" rebuild --accept-loss host2,host3 &&
+        assert exits_with 3 on_admin etcd-agentctl --host "$ssh_hosts,ssh://host7" rebuild --accept-loss host2,host3 &&
         assert output_contains 'given up: host2, host3, host7' || return 1
     interrupt_every_step host1 host2 host3 rebuild --accept-loss host2,host3 && assert [ "$(count_old_data)" = $((before + 1)) ] &&
         assert [ "$(etcdctl_with_long_timeout host3 get --prefix --keys-only /tracked/ | grep -c .)" -ge "$(wc -l <"$hosts_work/acknowledged")" ] &&

@@ -216,6 +216,11 @@ class RebuildPlannerTest {
     }
 
     @Test
+    void plan_onlyUnreachableHostMayHaveData_saysWhyItWasNotReached() {
+        assertRefused("Unreachable", new Request(false, Optional.empty(), List.of("e1")), new Node("e2", 0));
+    }
+
+    @Test
     void plan_hostsAreUnreachable_namesEachOnce() {
         Request request = new Request(false, Optional.empty(), List.of("e3.example", "spare"));
 

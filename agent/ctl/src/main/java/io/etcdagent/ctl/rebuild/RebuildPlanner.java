@@ -255,6 +255,11 @@ public final class RebuildPlanner {
     }
 
     private Obstacle describeNoSource() {
+        if (!absent.isEmpty()) {
+            Obstacle obstacle = absent.get(0).obstacle();
+            Notice notice = obstacle.notice().withDetail("None of the hosts that were reached has usable data.");
+            return new Obstacle(obstacle.host(), notice, obstacle.gates());
+        }
         Candidate closest = Collections.max(
                 candidates,
                 Comparator.comparing((Candidate candidate) -> candidate.data().revision())
