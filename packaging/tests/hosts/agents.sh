@@ -126,7 +126,7 @@ restart_agent_with() {
 }
 
 # Kills the main process, like the kernel's OOM killer.
-kill_agent() { on_host "$1" systemctl kill -s KILL --kill-whom=main etcd-agent; }
+kill_agent() { on_host "$1" systemctl kill -s KILL --kill-who=main etcd-agent; }
 
 # lock_leases HOST: prints the leases of the restart lock's holder and waiters, read from the member on HOST.
 lock_leases() { etcdctl_with_long_timeout "$1" get --prefix --keys-only /etcd-agent/lock/restart/ | sed -n 's|^/etcd-agent/lock/restart/||p'; }

@@ -150,7 +150,7 @@ scenario_watchdog_restarts_frozen_agent() {
     assert restart_agent_with host1 WatchdogSec=5s && assert await 60 ctl host1 gates &&
         assert restart_until_breakpoint host1 hook || return 1
     old_pid=$(main_pid host1 etcd-agent)
-    assert on_host host1 systemctl kill -s STOP --kill-whom=main etcd-agent && assert await 60 agent_was_restarted host1 "$old_pid" || return 1
+    assert on_host host1 systemctl kill -s STOP --kill-who=main etcd-agent && assert await 60 agent_was_restarted host1 "$old_pid" || return 1
     remove_drop_ins host1 etcd-agent.service
     clear_breakpoint host1
     wait_for_background

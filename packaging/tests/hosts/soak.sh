@@ -58,9 +58,9 @@ inject_faults() {
 # The watchdog kills an agent that is frozen for a minute.
 freeze() {
     echo "froze $1 for $2 s"
-    on_host "$1" systemctl kill -s STOP --kill-whom=main etcd-agent
+    on_host "$1" systemctl kill -s STOP --kill-who=main etcd-agent
     sleep "$2"
-    on_host "$1" systemctl kill -s CONT --kill-whom=main etcd-agent
+    on_host "$1" systemctl kill -s CONT --kill-who=main etcd-agent
 }
 
 partition() {
