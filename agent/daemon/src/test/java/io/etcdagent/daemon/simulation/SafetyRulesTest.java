@@ -271,7 +271,7 @@ class SafetyRulesTest {
             new Rule(
                     "the preflight checks the version",
                     Simulation.WRONG_VERSION,
-                    new Mutation("decision/nextstart/HostPreflight", "minorsAhead == 0 || minorsAhead == 1", "true")),
+                    new Mutation("decision/nextstart/HostPreflight", "version.canRunIn(clusterVersion)", "true")),
             new Rule(
                     "the preflight checks the peer URL",
                     Simulation.WRONG_PEER_URL,
