@@ -54,7 +54,7 @@ scenario_stop_request_outlives_agent() {
     local pid
     expected_down=(host1)
     assert as_root mkdir -p /usr/local/slow && write_root_file /usr/local/slow/systemctl 0755 '#!/bin/sh' \
-        '[ "$1 $4" != "stop etcd.service" ] || { touch /run/stop-requested; sleep 6; }' 'exec /usr/bin/systemctl "$@"' &&
+        '[ "$1 $5" != "stop etcd.service" ] || { touch /run/stop-requested; sleep 6; }' 'exec /usr/bin/systemctl "$@"' &&
         assert add_drop_in host1 etcd-agent-helper@.service '[Service]' Environment=PATH=/usr/local/slow:/usr/bin || return 1
     pid=$(main_pid host1 etcd-agent)
     run_in_background ctl host1 stop --allow-outage
