@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -476,7 +477,7 @@ final class SimulatedUnit implements EtcdUnit {
                 node.startCount() == 0 ? Optional.empty() : Optional.of(journal.invocationId()),
                 Optional.of(stateChangedAt.truncatedTo(ChronoUnit.SECONDS)),
                 down ? 0 : FIRST_PID + node.startCount(),
-                result,
+                ServiceResult.parse(result),
                 result.equals("success") ? 0 : node.exitStatus(),
                 restartCount);
     }

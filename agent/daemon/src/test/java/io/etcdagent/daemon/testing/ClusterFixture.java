@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -188,7 +189,7 @@ public final class ClusterFixture {
     }
 
     public static UnitState unit(UnitState.ActiveState state, Optional<String> invocation) {
-        return new UnitState(state, "running", invocation, Optional.empty(), 42, "success", 0, 0);
+        return new UnitState(state, "running", invocation, Optional.empty(), 42, ServiceResult.SUCCESS, 0, 0);
     }
 
     // Member status

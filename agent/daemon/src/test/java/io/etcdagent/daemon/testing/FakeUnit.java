@@ -5,6 +5,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -39,7 +40,7 @@ public class FakeUnit implements EtcdUnit {
 
     /** Returns a unit state without errors. */
     public static UnitState state(ActiveState activeState, String invocationId) {
-        return new UnitState(activeState, "running", Optional.of(invocationId), Optional.empty(), 42, "success", 0, 0);
+        return new UnitState(activeState, "running", Optional.of(invocationId), Optional.empty(), 42, ServiceResult.SUCCESS, 0, 0);
     }
 
     /** Returns the preflight report for the next start. */

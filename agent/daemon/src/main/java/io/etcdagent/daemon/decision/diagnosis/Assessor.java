@@ -19,6 +19,7 @@ import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
@@ -215,7 +216,7 @@ final class Assessor {
         boolean mayBeRemoved = evidence.cluster().members().isEmpty()
                 && evidence.observation()
                         .unit()
-                        .filter(unit -> unit.isInRestartLoop() && unit.result().equals("success"))
+                        .filter(unit -> unit.isInRestartLoop() && unit.result() == ServiceResult.SUCCESS)
                         .isPresent();
         Data withoutFinding = mayBeRemoved ? Data.SUSPECT : Data.USABLE;
         return matches.stream()

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -440,18 +441,18 @@ record Evidence(
 
     ConditionResult unitStopped() {
         return evaluateUnit(state ->
-                state.activeState() == ActiveState.INACTIVE && state.result().equals("success"));
+                state.activeState() == ActiveState.INACTIVE && state.result() == ServiceResult.SUCCESS);
     }
 
     ConditionResult unitKilled() {
         return evaluateUnit(state -> !state.isActive()
-                && (state.result().equals("oom-kill") || (state.result().equals("signal") && state.exitStatus() == 9)));
+                && (state.result() == ServiceResult.OOM_KILL || (state.result() == ServiceResult.SIGNAL && state.exitStatus() == 9)));
     }
 
     /** Met if the unit is down with the given systemd {@code Result}. */
-    static Condition unitResult(String result) {
+    static Condition unitResult(ServiceResult result) {
         return evidence -> evidence.evaluateUnit(
-                state -> !state.isActive() && state.result().equals(result));
+                state -> !state.isActive() && state.result() == result);
     }
 
     /** Met if reading the unit's state failed with one of the given kinds of error. */
@@ -476,7 +477,7 @@ record Evidence(
     ConditionResult unitSetupFailed() {
         return ConditionResult.metIfPresent(observation
                 .unit()
-                .filter(state -> !state.isActive() && state.result().equals("exit-code"))
+                .filter(state -> !state.isActive() && state.result() == ServiceResult.EXIT_CODE)
                 .map(UnitState::exitStatus)
                 .filter(status -> status >= 200 && status < 250)
                 .map(status -> "systemd could not set up " + node.unitName() + " (status " + status + "). "

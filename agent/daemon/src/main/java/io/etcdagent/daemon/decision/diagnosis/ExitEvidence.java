@@ -6,6 +6,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import java.time.Duration;
 import java.time.Instant;
@@ -45,7 +46,7 @@ final class ExitEvidence {
         // systemctl reset-failed makes a failed unit look stopped, but keeps the exit status.
         boolean terminated = (evidence.unitStopped().isMet() && !ERROR_STATUSES.contains(unit.exitStatus()))
                 || evidence.unitKilled().isMet()
-                || Evidence.unitResult("timeout").evaluate(evidence).isMet();
+                || Evidence.unitResult(ServiceResult.TIMEOUT).evaluate(evidence).isMet();
         return stable || terminated;
     }
 
@@ -68,7 +69,7 @@ final class ExitEvidence {
     static Optional<LogLine> lastExitLine(Evidence evidence) {
         InvocationLog invocation = evidence.log().relevantInvocation();
         UnitState unit = evidence.observation().unit().orElse(null);
-        boolean failed = unit != null && unit.mainPid() == 0 && unit.result().equals("exit-code");
+        boolean failed = unit != null && unit.mainPid() == 0 && unit.result() == ServiceResult.EXIT_CODE;
         return invocation
                 .exitLine()
                 .or(() -> failed ? invocation.lastMessage() : Optional.empty())

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
@@ -121,14 +122,14 @@ final class FailureCatalog {
                     .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
-                    .provenBy(unitResult("timeout"))
+                    .provenBy(unitResult(ServiceResult.TIMEOUT))
                     .describe("systemd timed out waiting for {unit} to become ready.")
                     .explain(
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
                     .build("Do not wipe any data: it is not the cause.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_LIMIT, DEGRADED)
                     .kind(UNIT_STATE)
-                    .provenBy(unitResult("start-limit-hit"))
+                    .provenBy(unitResult(ServiceResult.START_LIMIT_HIT))
                     .describe("{unit} has reached its start limit, so systemd no longer restarts it.")
                     .explain("etcd exited too many times in a short period.")
                     .nextStep("Find and fix the cause of the exits", "{log}")

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
@@ -379,7 +380,7 @@ public final class RebuildGates {
         boolean mayStart = !context.local().aliveVoter()
                 && context.observation()
                         .unit()
-                        .filter(unit -> unit.isDown() && !unit.result().equals("exit-code"))
+                        .filter(unit -> unit.isDown() && unit.result() != ServiceResult.EXIT_CODE)
                         .isPresent();
         if (context.unappliedWrites() > 0 && mayStart) {
             return gate.withNext(List.of(new NextStep(

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -74,21 +75,21 @@ public final class StaticPod implements EtcdUnit, RescueTimer {
                     Optional.of("pid-" + pid),
                     ProcessHandle.of(pid).flatMap(process -> process.info().startInstant()),
                     pid,
-                    "success",
+                    ServiceResult.SUCCESS,
                     0,
                     log.map(PodLog::restarts).orElse(0));
         }
         Optional<Instant> since = log.map(last -> last.modified().truncatedTo(ChronoUnit.SECONDS));
         boolean hasManifest = Files.exists(manifest);
         return hasManifest && processes.hasKubelet()
-                ? new UnitState(ActiveState.FAILED, "no-process", Optional.empty(), since, 0, "", 0, 0)
+                ? new UnitState(ActiveState.FAILED, "no-process", Optional.empty(), since, 0, ServiceResult.NONE, 0, 0)
                 : new UnitState(
                         ActiveState.INACTIVE,
                         hasManifest ? NO_KUBELET : NO_MANIFEST,
                         Optional.empty(),
                         since,
                         0,
-                        "success",
+                        ServiceResult.SUCCESS,
                         0,
                         0);
     }

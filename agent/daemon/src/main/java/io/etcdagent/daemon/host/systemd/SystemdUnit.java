@@ -129,7 +129,7 @@ public final class SystemdUnit implements EtcdUnit {
                 Optional.of(properties.get("InvocationID")).filter(id -> !id.isEmpty()),
                 stateChangeTime(properties),
                 intProperty(properties, "MainPID"),
-                properties.get("Result"),
+                ServiceResult.parse(properties.get("Result")),
                 intProperty(properties, "ExecMainStatus"),
                 intProperty(properties, "NRestarts"));
     }

@@ -11,7 +11,6 @@ import java.util.Optional;
  * @param invocationId the InvocationID, which changes with every start
  * @param since the wall-clock time of the last state change, for display only
  * @param mainPid the PID of the main process, or 0
- * @param result the Result, such as {@code success}, {@code exit-code}, {@code signal} or {@code timeout}
  * @param exitStatus the exit status or signal number of the last main process
  * @param restarts the number of automatic restarts since the last explicit start
  */
@@ -21,7 +20,7 @@ public record UnitState(
         Optional<String> invocationId,
         Optional<Instant> since,
         long mainPid,
-        String result,
+        ServiceResult result,
         int exitStatus,
         int restarts) {
 
@@ -43,10 +42,10 @@ public record UnitState(
     public String describe() {
         String state = activeState.wireName();
         // During an automatic restart, describeRestarts() reports the result.
-        boolean showResult = !result.isEmpty() && !result.equals("success") && !isAutoRestarting();
+        boolean showResult = result != ServiceResult.NONE && result != ServiceResult.SUCCESS && !isAutoRestarting();
         return state
                 + (subState.equals(state) ? "" : " (" + subState + ")")
-                + (showResult ? " (Result: " + result + ")" : "");
+                + (showResult ? " (Result: " + result.wireName() + ")" : "");
     }
 
     /** Returns a sentence without a trailing period, such as {@code etcd.service has failed (Result: signal)}. */
@@ -81,7 +80,7 @@ public record UnitState(
             String lastExit = (isKilledBySignal() ? "signal " : "status ") + exitStatus;
             return Optional.of(
                     "etcd is in a restart loop (restarts: " + restarts + ", last exit: " + lastExit + ", result: "
-                            + result + ")" + (exitStatus == 0 ? ", which may mean that the member was removed" : ""));
+                            + result.wireName() + ")" + (exitStatus == 0 ? ", which may mean that the member was removed" : ""));
         }
         if (restarts > 0) {
             return Optional.of("etcd was restarted automatically (restarts: " + restarts + ")");
@@ -90,7 +89,7 @@ public record UnitState(
     }
 
     private boolean isKilledBySignal() {
-        return result.equals("signal") || result.equals("core-dump");
+        return result == ServiceResult.SIGNAL || result == ServiceResult.CORE_DUMP;
     }
 
     /** Returns true only if no etcd process can be running. */

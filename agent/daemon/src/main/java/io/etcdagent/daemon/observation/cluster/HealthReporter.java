@@ -636,7 +636,7 @@ public final class HealthReporter {
                         state.invocationId().orElse(null),
                         state.since().map(Instant::toString).orElse(null),
                         state.mainPid(),
-                        state.result()))
+                        state.result().wireName()))
                 .orElseGet(() ->
                         new UnitView(node.unitName(), node.unitKind(), "unknown", "unknown", null, null, 0, "unknown"));
     }

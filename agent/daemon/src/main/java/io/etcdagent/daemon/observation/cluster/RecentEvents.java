@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.RepairAction;
@@ -60,7 +61,7 @@ public final class RecentEvents {
     private @Nullable UnitState servingUnit;
 
     private List<Object> previousProcesses = List.of();
-    private String lastResult = "";
+    private ServiceResult lastResult = ServiceResult.NONE;
 
     public RecentEvents(EtcdUnit unit) {
         this.unit = unit;
@@ -109,16 +110,16 @@ public final class RecentEvents {
     }
 
     /** systemd resets the unit's result when it starts etcd again, so only the journal has it. */
-    private String readLastResult() {
+    private ServiceResult readLastResult() {
         try {
             return unit.logTail(MAX_LOG_LINES).stream()
                     .map(RESULT::matcher)
                     .filter(Matcher::matches)
-                    .map(match -> match.group(1))
-                    .reduce("", (earlier, later) -> later);
+                    .map(match -> ServiceResult.parse(match.group(1)))
+                    .reduce(ServiceResult.NONE, (earlier, later) -> later);
         } catch (UnitException e) {
             log.debug("Cannot read why etcd exited: {}", e.getMessage());
-            return "";
+            return ServiceResult.NONE;
         }
     }
 
@@ -152,7 +153,7 @@ public final class RecentEvents {
                     && now - last.nanos() <= QUIET_PERIOD.toNanos();
             if (last.symptom() == Symptom.CRASHING) {
                 findings.add(Finding.of(ongoing ? Symptom.CRASHING : Symptom.CRASHED, last.member(), history.size())
-                        .withDetail(lastResult, RepairAction.NONE));
+                        .withDetail(lastResult.wireName(), RepairAction.NONE));
             } else if (ongoing) {
                 findings.add(Finding.of(last.symptom(), last.member(), history.size()));
             }

@@ -39,6 +39,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -266,7 +267,7 @@ final class RepairPlannerTest {
                             Optional.empty(),
                             Optional.empty(),
                             0,
-                            "exit-code",
+                            ServiceResult.EXIT_CODE,
                             2,
                             3));
                 case UNKNOWN -> Optional.empty();

@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.datadir.testing.StoreWriter;
@@ -37,7 +38,7 @@ final class UniqueWritesTest {
 
     private final ClusterFixture cluster = ClusterFixture.withFailedLocalMember(3)
             .unit(Optional.of(new UnitState(
-                    UnitState.ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, "success", 0, 0)));
+                    UnitState.ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0)));
     private Optional<RebuildRecord> rebuild = Optional.empty();
     private long reachedIndex;
     private OptionalLong clusterRevision = OptionalLong.empty();

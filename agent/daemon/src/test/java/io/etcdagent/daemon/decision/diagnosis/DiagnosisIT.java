@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.diagnosis.ExpectedOutcome.ExpectedCause;
 import io.etcdagent.daemon.decision.diagnosis.FaultyCluster.ClusterKind;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -94,7 +95,7 @@ final class DiagnosisIT {
                     "etcd has an exit status",
                     FAILURE_TIMEOUT,
                     member::unitState,
-                    unit -> !unit.result().equals("exit-status-unknown"));
+                    unit -> unit.result() != ServiceResult.UNKNOWN);
             DiagnosisReport diagnosis = fixture.diagnose();
 
             assertEquals(expected.wireName(), diagnosis.findings().get(0).id(), diagnosis::toString);
@@ -145,7 +146,7 @@ final class DiagnosisIT {
                 FAILURE_TIMEOUT,
                 member::unitState,
                 // The process may disappear before the JVM has collected its exit status.
-                unit -> (unit.mainPid() == 0 && !unit.result().equals("exit-status-unknown"))
+                unit -> (unit.mainPid() == 0 && unit.result() != ServiceResult.UNKNOWN)
                         || (outcome.exitStatuses().isEmpty()
                                 && outcome.outputPattern()
                                         .matcher(member.output())

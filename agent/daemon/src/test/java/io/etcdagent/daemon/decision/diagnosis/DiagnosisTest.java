@@ -48,6 +48,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -100,7 +101,7 @@ final class DiagnosisTest {
     private static final String LOADING_DATA_LINE = "{\"level\":\"info\",\"msg\":\"starting an etcd server\"}";
     private static final String SERVER_START_LINE = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
     private static final UnitState RUNNING_UNIT =
-            new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
+            new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, ServiceResult.SUCCESS, 0, 0);
     private static final UnitState STOPPED_UNIT = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
 
     @Test
@@ -144,7 +145,7 @@ final class DiagnosisTest {
 
     private static EvidenceFixture unresponsive(ActiveState state, Duration uptime) {
         Optional<Instant> since = Optional.of(EvidenceFixture.NOW.minus(uptime));
-        return EvidenceFixture.down(3, new UnitState(state, "running", Optional.of("run"), since, 7, "success", 0, 0));
+        return EvidenceFixture.down(3, new UnitState(state, "running", Optional.of("run"), since, 7, ServiceResult.SUCCESS, 0, 0));
     }
 
     private static EvidenceFixture failingReads(Duration uptime) {

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdCommand;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -330,7 +331,7 @@ final class DiskReaderTest {
         return EvidenceFixture.down(
                 3,
                 new UnitState(
-                        ActiveState.FAILED, "failed", Optional.of("run"), Optional.of(time), 0, "exit-code", 1, 0));
+                        ActiveState.FAILED, "failed", Optional.of("run"), Optional.of(time), 0, ServiceResult.EXIT_CODE, 1, 0));
     }
 
     private static String logLine(String level, Instant time, String error) {

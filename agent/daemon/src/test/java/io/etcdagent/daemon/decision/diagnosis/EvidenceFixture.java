@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -101,7 +102,7 @@ public final class EvidenceFixture {
     }
 
     static UnitState unit(ActiveState state, String subState, String result, int status, int restarts) {
-        return new UnitState(state, subState, Optional.of("run"), Optional.of(NOW), 0, result, status, restarts);
+        return new UnitState(state, subState, Optional.of("run"), Optional.of(NOW), 0, ServiceResult.parse(result), status, restarts);
     }
 
     static DiskEvidence disk(DirectoryState state, int segments, OptionalLong snapshot, long free) {

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -162,7 +163,7 @@ final class ForgedLogTest {
                 Optional.of("run"),
                 Optional.of(EvidenceFixture.NOW.minusSeconds(3600)),
                 7,
-                "success",
+                ServiceResult.SUCCESS,
                 0,
                 0);
 

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -137,7 +138,7 @@ final class JoinGatesTest {
                 Optional.empty(),
                 Optional.empty(),
                 0,
-                "exit-code",
+                ServiceResult.EXIT_CODE,
                 1,
                 3);
         assertFailed();

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.decision.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -162,7 +163,7 @@ class RebuildGatesTest {
             UnitState.ActiveState state, String result, int steps) {
         wal = new WalState.Backlog(28);
         local = new LocalState(false, OptionalLong.of(41));
-        cluster.unit(Optional.of(new UnitState(state, "dead", Optional.empty(), Optional.empty(), 0, result, 0, 0)));
+        cluster.unit(Optional.of(new UnitState(state, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.parse(result), 0, 0)));
 
         assertEquals(steps, assertLoss("local", "lost").next().size());
     }

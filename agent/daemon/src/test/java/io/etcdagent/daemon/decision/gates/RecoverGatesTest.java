@@ -12,6 +12,7 @@ import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
@@ -54,7 +55,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static Optional<UnitState> unit(ActiveState state, int restarts) {
         String subState = state == ActiveState.ACTIVE ? "running" : "dead";
         return Optional.of(
-                new UnitState(state, subState, Optional.of("run-2"), Optional.empty(), 42, "exit-code", 2, restarts));
+                new UnitState(state, subState, Optional.of("run-2"), Optional.empty(), 42, ServiceResult.EXIT_CODE, 2, restarts));
     }
 
     /** Returns the settings of m1 with the peer URL of the given member. */

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.SystemTime;
@@ -137,7 +138,7 @@ final class PendingRestartCheckTest {
                 Optional.of("invocation-" + startCount),
                 Optional.empty(),
                 pid,
-                "success",
+                ServiceResult.SUCCESS,
                 0,
                 0);
         return new PendingRestartCheck(

@@ -109,7 +109,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     public UnitState state() throws UnitException {
         Optional<ProcessRef> current = process;
         if (current.isEmpty()) {
-            return new UnitState(ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, "success", 0, 0);
+            return new UnitState(ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
         }
         ProcessRef latest = current.get();
         Optional<String> invocation = Optional.of(latest.id());
@@ -122,7 +122,7 @@ public final class ChildProcessUnit implements EtcdUnit {
                         ProcessHandle.of(latest.pid())
                                 .flatMap(process -> process.info().startInstant()),
                         latest.pid(),
-                        "success",
+                        ServiceResult.SUCCESS,
                         0,
                         0);
             }
@@ -131,11 +131,11 @@ public final class ChildProcessUnit implements EtcdUnit {
         }
         int exitStatus = latest.exitStatus().orElse(-1);
         if (stopRequested || exitStatus == 0) {
-            return new UnitState(ActiveState.INACTIVE, "dead", invocation, Optional.empty(), 0, "success", 0, 0);
+            return new UnitState(ActiveState.INACTIVE, "dead", invocation, Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
         }
-        String result = exitStatus < 0 ? "exit-status-unknown" : exitStatus > 128 ? "signal" : "exit-code";
+        String result = exitStatus < 0 ? "unknown" : exitStatus > 128 ? "signal" : "exit-code";
         int status = exitStatus > 128 ? exitStatus - 128 : exitStatus;
-        return new UnitState(ActiveState.FAILED, "failed", invocation, Optional.empty(), 0, result, status, 0);
+        return new UnitState(ActiveState.FAILED, "failed", invocation, Optional.empty(), 0, ServiceResult.parse(result), status, 0);
     }
 
     @Override

@@ -58,7 +58,7 @@ class ChildProcessUnitTest {
         UnitState firstState = unit.state();
         assertTrue(firstState.isActive());
         assertEquals(Optional.of(program.processes().get(0).id()), firstState.invocationId());
-        assertEquals("success", firstState.result());
+        assertEquals(ServiceResult.SUCCESS, firstState.result());
         assertTrue(firstState.since().isPresent());
         unit.start();
         assertEquals(firstState, unit.state(), "a second start is a no-op");
@@ -101,7 +101,7 @@ class ChildProcessUnitTest {
 
         UnitState state = awaitDown(unit);
         assertEquals(ActiveState.FAILED, state.activeState());
-        assertEquals("signal", state.result());
+        assertEquals(ServiceResult.SIGNAL, state.result());
         assertEquals(9, state.exitStatus());
 
         unit.start();
@@ -119,7 +119,7 @@ class ChildProcessUnitTest {
 
         UnitState state = awaitDown(unit);
         assertEquals(ActiveState.FAILED, state.activeState());
-        assertEquals("exit-code", state.result());
+        assertEquals(ServiceResult.EXIT_CODE, state.result());
         assertEquals(1, state.exitStatus());
         assertTrue(String.join("\n", unit.logTail(5)).contains("invalid"), () -> "log: " + program.log());
     }
@@ -159,7 +159,7 @@ class ChildProcessUnitTest {
         kill("KILL", initialState.mainPid());
         UnitState finalState = awaitDown(restartedAgentUnit);
         assertEquals(ActiveState.FAILED, finalState.activeState());
-        assertEquals("exit-status-unknown", finalState.result());
+        assertEquals(ServiceResult.UNKNOWN, finalState.result());
     }
 
     @Test

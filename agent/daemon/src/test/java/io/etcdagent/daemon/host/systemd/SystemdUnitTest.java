@@ -136,7 +136,7 @@ class SystemdUnitTest {
                         Optional.of(INVOCATION),
                         Optional.of(Instant.parse("2026-11-23T06:50:12Z")),
                         57,
-                        "success",
+                        ServiceResult.SUCCESS,
                         0,
                         2),
                 state(RUNNING));
@@ -173,7 +173,7 @@ class SystemdUnitTest {
     void isDown_trueOnlyForFailedOrInactiveUnit() throws Exception {
         UnitState failed = state(FAILED);
         assertTrue(failed.isDown());
-        assertEquals("exit-code", failed.result());
+        assertEquals(ServiceResult.EXIT_CODE, failed.result());
         assertEquals(1, failed.exitStatus());
 
         UnitState unloaded = state(UNLOADED);

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -111,7 +112,7 @@ class HealthMonitorIT {
                     Optional.of("invocation-1"),
                     Optional.empty(),
                     0,
-                    "success",
+                    ServiceResult.SUCCESS,
                     0,
                     0);
         });
@@ -312,9 +313,9 @@ class HealthMonitorIT {
                         Optional.of("invocation-1"),
                         Optional.empty(),
                         member.pid(),
-                        "success",
+                        ServiceResult.SUCCESS,
                         0,
                         0)
-                : new UnitState(ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, "success", 0, 0);
+                : new UnitState(ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
     }
 }

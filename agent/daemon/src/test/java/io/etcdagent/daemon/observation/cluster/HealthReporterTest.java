@@ -13,6 +13,7 @@ import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
@@ -239,7 +240,7 @@ class HealthReporterTest {
     @Test
     void report_localProblem_affectsOnlyNodeVerdict() {
         UnitState failed =
-                new UnitState(ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, "exit-code", 1, 0);
+                new UnitState(ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, ServiceResult.EXIT_CODE, 1, 0);
         assertNode(
                 DEGRADED,
                 "etcd.service has failed (Result: exit-code). See: journalctl -u etcd.service -n 50",

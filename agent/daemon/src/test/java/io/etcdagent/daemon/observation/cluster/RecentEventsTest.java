@@ -3,6 +3,7 @@ package io.etcdagent.daemon.observation.cluster;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -70,6 +71,6 @@ class RecentEventsTest {
 
     private static Optional<UnitState> unit(ActiveState state, String subState, String result, int restarts) {
         return Optional.of(
-                new UnitState(state, subState, Optional.of("run"), Optional.empty(), 0, result, 0, restarts));
+                new UnitState(state, subState, Optional.of("run"), Optional.empty(), 0, ServiceResult.parse(result), 0, restarts));
     }
 }

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.observation.rollback;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
@@ -142,7 +143,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
         UnitState.ActiveState active =
                 member.isRunning() ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE;
         return new UnitState(
-                active, "running", Optional.of("pid" + member.pid()), Optional.empty(), member.pid(), "success", 0, 0);
+                active, "running", Optional.of("pid" + member.pid()), Optional.empty(), member.pid(), ServiceResult.SUCCESS, 0, 0);
     }
 
     private List<String> log() {

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -317,7 +318,7 @@ class RollbackDetectorTest {
 
     private void evaluate(RollbackDetector detector, ActiveState active, String invocationId, ClusterView cluster) {
         UnitState unitState =
-                new UnitState(active, "", Optional.of(invocationId), Optional.empty(), 42, "success", 0, 0);
+                new UnitState(active, "", Optional.of(invocationId), Optional.empty(), 42, ServiceResult.SUCCESS, 0, 0);
         Instant observedAt = START_TIME.plusMillis(checkCount++);
         detector.evaluate(
                 new HealthObservation(cluster, Optional.of(unitState), Optional.empty(), observedAt),
