@@ -163,7 +163,7 @@ public final class FindingExchange implements AutoCloseable {
             require(
                     "items",
                     items.size() <= MAX_ITEMS
-                            && items.stream().map(ConfigItem::new).allMatch(ConfigItem::isValid));
+                            && items.stream().map(ConfigItem::parse).allMatch(ConfigItem::isValid));
         }
 
         /** A measurement is published again only if it has changed by half or more. */
@@ -278,7 +278,7 @@ public final class FindingExchange implements AutoCloseable {
                                         .orElse(RepairAction.NONE),
                                 new Finding.Source(Optional.of(age), false, host),
                                 Finding.Clues.of(entry.items().stream()
-                                        .map(ConfigItem::new)
+                                        .map(ConfigItem::parse)
                                         .toList())))
                         .stream());
     }

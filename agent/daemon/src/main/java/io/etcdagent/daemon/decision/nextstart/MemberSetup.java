@@ -89,7 +89,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
                         name, EtcdSettings.isBootstrapSetting(name) ? nextStart.settings() : settings));
         nextStart.command().environment().forEach((name, value) -> {
             if (!name.startsWith("ETCD")) {
-                setup.add(name, new ConfigItem(name), value.source(), "", value.value());
+                setup.add(name, new ConfigItem(ConfigItem.Kind.ENVIRONMENT, name), value.source(), "", value.value());
             }
         });
         for (Path file : nextStart.sources().unitFiles()) {
@@ -192,7 +192,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     boolean hasObsoleteFile(MemberSetup later, Instant now) {
         for (Part before : parts.values()) {
             Part after = later.parts.get(before.item());
-            if (new ConfigItem(before.item()).namingSetting().isEmpty()
+            if (ConfigItem.parse(before.item()).namingSetting().isEmpty()
                     || before.digest().isEmpty()) {
                 continue;
             }
@@ -211,7 +211,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     MemberSetup withReloadedFilesOf(MemberSetup later) {
         Map<String, Part> merged = new TreeMap<>(parts);
         merged.replaceAll(
-                (name, part) -> new ConfigItem(part.item()).isReloaded() ? later.parts.getOrDefault(name, part) : part);
+                (name, part) -> ConfigItem.parse(part.item()).isReloaded() ? later.parts.getOrDefault(name, part) : part);
         return new MemberSetup(salt, etcdVersion, merged);
     }
 
@@ -230,7 +230,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
             Part before = parts.get(name);
             Part after = later.parts.get(name);
             ConfigItem item =
-                    new ConfigItem(Objects.requireNonNullElse(after, before).item());
+                    ConfigItem.parse(Objects.requireNonNullElse(after, before).item());
             Optional<ConfigItem> setting = item.namingSetting();
             if (setting.isPresent()) {
                 if (before != null

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -9,45 +10,79 @@ import java.util.stream.Collectors;
 /**
  * Names something that etcd starts with, without its value, so that it can be published.
  *
- * @param key a variable such as {@code ETCD_NAME}, which also stands for its flag; {@code file:} and the variable that
- *     names the file; or the key of one of the constants
+ * @param variable a name such as {@code ETCD_NAME}, which also stands for its flag; empty if the kind needs none
  */
-public record ConfigItem(String key) {
+public record ConfigItem(Kind kind, String variable) {
 
-    public static final ConfigItem UNIT = new ConfigItem("unit:");
-    public static final ConfigItem MANIFEST = new ConfigItem("manifest:");
-    public static final ConfigItem IMAGE = new ConfigItem("image:");
-    public static final ConfigItem BINARY = new ConfigItem("binary:");
+    /** What an item is. */
+    public enum Kind {
+        /** One of etcd's own settings. */
+        SETTING(""),
+        /** Any other variable in etcd's environment. */
+        ENVIRONMENT(""),
+        /** The file or directory that a setting names. */
+        FILE("file:"),
+        UNIT("unit:"),
+        MANIFEST("manifest:"),
+        IMAGE("image:"),
+        BINARY("binary:");
 
-    private static final String FILE_PREFIX = "file:";
-    private static final Pattern KEY = Pattern.compile("(?:unit|binary|manifest|image):|(?:file:)?\\w{1,64}");
+        private final String keyPrefix;
+
+        Kind(String keyPrefix) {
+            this.keyPrefix = keyPrefix;
+        }
+    }
+
+    public static final ConfigItem UNIT = new ConfigItem(Kind.UNIT, "");
+    public static final ConfigItem MANIFEST = new ConfigItem(Kind.MANIFEST, "");
+    public static final ConfigItem IMAGE = new ConfigItem(Kind.IMAGE, "");
+    public static final ConfigItem BINARY = new ConfigItem(Kind.BINARY, "");
+
+    private static final Pattern VARIABLE = Pattern.compile("\\w{1,64}");
 
     /** More would bury the other facts of a screen. */
     private static final int MAX_DESCRIBED = 3;
 
     public static ConfigItem setting(String flag) {
-        return new ConfigItem(EtcdSettings.variable(flag));
+        return new ConfigItem(Kind.SETTING, EtcdSettings.variable(flag));
     }
 
     public static ConfigItem fileOf(String flag) {
-        return new ConfigItem(FILE_PREFIX + EtcdSettings.variable(flag));
+        return new ConfigItem(Kind.FILE, EtcdSettings.variable(flag));
     }
 
-    /** Returns whether the key has one of the documented forms. Only such a key is published or shown. */
+    /** Returns the item with this {@link #key}. It is not {@linkplain #isValid valid} if the key is malformed. */
+    public static ConfigItem parse(String key) {
+        for (Kind kind : Kind.values()) {
+            if (!kind.keyPrefix.isEmpty() && key.startsWith(kind.keyPrefix)) {
+                return new ConfigItem(kind, key.substring(kind.keyPrefix.length()));
+            }
+        }
+        return new ConfigItem(key.startsWith("ETCD_") ? Kind.SETTING : Kind.ENVIRONMENT, key);
+    }
+
+    /** Returns the form in which it is stored, in etcd and in {@code last-good.json}. */
+    public String key() {
+        return kind.keyPrefix + variable;
+    }
+
+    /** Returns whether the variable fits the kind. Only such an item is published or shown. */
     public boolean isValid() {
-        return KEY.matcher(key).matches();
+        return switch (kind) {
+            case SETTING, ENVIRONMENT, FILE -> VARIABLE.matcher(variable).matches();
+            case UNIT, MANIFEST, IMAGE, BINARY -> variable.isEmpty();
+        };
     }
 
     /** Returns the setting that names this file, or empty if this is no such file. */
     public Optional<ConfigItem> namingSetting() {
-        return key.startsWith(FILE_PREFIX)
-                ? Optional.of(new ConfigItem(key.substring(FILE_PREFIX.length())))
-                : Optional.empty();
+        return kind == Kind.FILE ? Optional.of(new ConfigItem(Kind.SETTING, variable)) : Optional.empty();
     }
 
     /** Returns whether it is one of etcd's own settings, or a file that such a setting names. */
     public boolean isOfEtcd() {
-        return key.startsWith("ETCD_") || key.startsWith(FILE_PREFIX);
+        return kind == Kind.SETTING || kind == Kind.FILE;
     }
 
     /** Returns whether it decides where etcd looks for its data. */
@@ -63,12 +98,12 @@ public record ConfigItem(String key) {
 
     /** Returns whether it is the file of a certificate or a CA. */
     public boolean isCertificate() {
-        return key.matches("file:.*_(?:CERT|CA)_FILE");
+        return kind == Kind.FILE && variable.matches(".*_(?:CERT|CA)_FILE");
     }
 
     /** Returns whether a running etcd reads it again for each connection, as it does certificates and keys. */
     public boolean isReloaded() {
-        return key.matches("file:.*_(?:CERT|KEY|CRL)_FILE");
+        return kind == Kind.FILE && variable.matches(".*_(?:CERT|KEY|CRL)_FILE");
     }
 
     static String describe(List<ConfigItem> items) {
@@ -77,9 +112,10 @@ public record ConfigItem(String key) {
     }
 
     private String describe() {
-        if (key.endsWith(":")) {
-            return "etcd's " + key.substring(0, key.length() - 1);
-        }
-        return namingSetting().map(setting -> "the file in " + setting.key).orElse(key);
+        return switch (kind) {
+            case SETTING, ENVIRONMENT -> variable;
+            case FILE -> "the file in " + variable;
+            case UNIT, MANIFEST, IMAGE, BINARY -> "etcd's " + kind.name().toLowerCase(Locale.ROOT);
+        };
     }
 }

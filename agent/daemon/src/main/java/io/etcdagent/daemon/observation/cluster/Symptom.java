@@ -186,7 +186,10 @@ public enum Symptom implements WireEnum {
 
     /** Returns whether it is what has changed, or what etcd itself says. */
     public boolean isEvidence() {
-        return compareTo(CHANGED) >= 0 && compareTo(FAILING_REQUESTS) <= 0;
+        return switch (this) {
+            case CHANGED, REJECTS_CONNECTIONS, REPEATED_WARNING, FAILING_REQUESTS -> true;
+            default -> false;
+        };
     }
 
     /** Returns whether a member's own URLs contradict each other. */
@@ -196,7 +199,10 @@ public enum Symptom implements WireEnum {
 
     /** Returns whether the host that has it reports it as a health check. */
     boolean isCheck() {
-        return compareTo(MEMORY) >= 0;
+        return switch (this) {
+            case MEMORY, OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY -> true;
+            default -> false;
+        };
     }
 
     DiagnosisId diagnosis() {

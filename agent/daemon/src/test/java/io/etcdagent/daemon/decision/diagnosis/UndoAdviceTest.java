@@ -24,7 +24,7 @@ final class UndoAdviceTest {
     void plan_etcdNamesCause_undoesOnlyRelatedChange(String item, String error, boolean undone) {
         List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
                 .withLog("2026-11-27 01:00:00.000000 C | etcdmain: " + error)
-                .changed(new ConfigItem(item))
+                .changed(ConfigItem.parse(item))
                 .steps();
 
         assertEquals(undone, steps.get(0).purpose().startsWith("Undo"), steps::toString);
