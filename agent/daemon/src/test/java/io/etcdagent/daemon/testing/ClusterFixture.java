@@ -21,6 +21,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
@@ -338,12 +339,12 @@ public final class ClusterFixture {
 
     /** Marks the member as flapping without changing its status. */
     public ClusterFixture flapping(int number) {
-        return finding(Finding.of(Symptom.FLAPPING, id(number), 4));
+        return finding(Finding.of(Symptom.FLAPPING, id(number), new Detail.Count(4)));
     }
 
     /** Makes the etcd at one or both ends report the link between two members as lost. */
     public ClusterFixture disconnected(int first, int second, int reportingEnds) {
-        return finding(Finding.of(Symptom.DISCONNECTED, id(first), List.of(id(second)), reportingEnds));
+        return finding(Finding.of(Symptom.DISCONNECTED, id(first), List.of(id(second)), new Detail.ReportingEnds(reportingEnds)));
     }
 
     /** Makes new connections from m1 to the peer ports of these members fail. */
@@ -352,7 +353,7 @@ public final class ClusterFixture {
                 symptom,
                 id(1),
                 IntStream.of(numbers).mapToObj(ClusterFixture::id).toList(),
-                2380));
+                new Detail.Port(2380, /* client= */ false)));
     }
 
     public ClusterFixture finding(Finding finding) {

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.Finding;
@@ -125,7 +126,7 @@ public final class FindingSteps {
                                 .optional());
             case CRASHING, CRASHED ->
                 List.of(there(
-                        finding.detail().equals("oom-kill")
+                        finding.lastExit() == ServiceResult.OOM_KILL
                                 ? "Raise MemoryMax= or add memory. To see the exits"
                                 : "To see why it exited",
                         commands.searchLog("exited|killed|result|panic|fatal")));
@@ -209,7 +210,7 @@ public final class FindingSteps {
                 .distinct()
                 .toList();
         return List.of(
-                NextStep.manual("Allow TCP port " + finding.value() + " in the firewalls of " + names(ends) + cause),
+                NextStep.manual("Allow TCP port " + finding.detail().number() + " in the firewalls of " + names(ends) + cause),
                 at(ends, new NextStep("To list the rules and listeners", "nft list ruleset; iptables-save; ss -ltn"))
                         .optional());
     }

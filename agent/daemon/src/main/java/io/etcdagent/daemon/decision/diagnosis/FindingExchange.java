@@ -19,15 +19,20 @@ import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.coordination.ValueFormat;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.Rejection;
+import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.WireEnum;
 import java.time.Duration;
@@ -39,6 +44,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -55,6 +61,10 @@ import org.slf4j.LoggerFactory;
 public final class FindingExchange implements AutoCloseable {
 
     private static final Pattern HOST_NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{0,62}");
+
+    private static final String CLIENT_PORT = "client";
+    private static final Pattern REQUEST_FAILURE =
+            Pattern.compile("(" + RequestFailure.METHODS + ")-(" + RequestFailure.STATUSES + ")");
 
     private static final int MAX_ENTRIES = 6;
     private static final int MAX_ITEMS = 16;
@@ -135,17 +145,17 @@ public final class FindingExchange implements AutoCloseable {
         }
     }
 
-    /** One finding. The items are the keys of {@link ConfigItem}s. */
+    /** One finding. Its {@link Detail} is stored as a number and a word, and its {@link ConfigItem}s as their keys. */
     @Json
     public record Entry(
             String symptom, List<String> peers, long value, String detail, String action, List<String> items) {
 
-        private static Entry of(Finding finding) {
+        static Entry of(Finding finding) {
             return new Entry(
                     finding.symptom().wireName(),
                     finding.peers().stream().map(MemberId::hex).limit(16).toList(),
-                    Math.min(finding.value(), 1_000_000),
-                    finding.detail(),
+                    Math.min(finding.detail().number(), 1_000_000),
+                    encode(finding.detail()),
                     finding.action().wireName(),
                     finding.clues().items().stream()
                             .filter(ConfigItem::isValid)
@@ -154,7 +164,52 @@ public final class FindingExchange implements AutoCloseable {
                             .toList());
         }
 
-        private void validate() throws FieldRules.InvalidFieldException {
+        private static String encode(Detail typed) {
+            if (typed instanceof Detail.Cause cause) {
+                return cause.id().wireName();
+            }
+            if (typed instanceof Detail.Exits exits) {
+                return exits.last().wireName();
+            }
+            if (typed instanceof Detail.Rejections rejections) {
+                return rejections.reason().wireName();
+            }
+            if (typed instanceof Detail.FailedRequests failed) {
+                return failed.failure().method() + "-" + failed.failure().status();
+            }
+            return typed instanceof Detail.Port port && port.client() ? CLIENT_PORT : "";
+        }
+
+        /** Returns the type of detail that the symptom has. A word that is unknown for that type is dropped. */
+        Detail decode(Symptom known) {
+            if (known.category() == Symptom.Category.CONNECTION) {
+                return new Detail.Port(value, detail.equals(CLIENT_PORT));
+            }
+            return switch (known) {
+                case DOWN, UNLISTED ->
+                    WireEnum.find(DiagnosisId.values(), detail)
+                            .<Detail>map(Detail.Cause::new)
+                            .orElseGet(Detail.None::new);
+                case SLOW_DISK, SLOW_NETWORK -> new Detail.Millis(value);
+                case CLOCK_SKEW -> new Detail.Seconds(value);
+                case CPU_STARVED, MEMORY -> new Detail.Percent(value);
+                case OVERLOADED, FLAPPING, ELECTIONS, REPEATED_WARNING -> new Detail.Count(value);
+                case DISCONNECTED -> new Detail.ReportingEnds(value);
+                case CRASHING, CRASHED -> new Detail.Exits(value, ServiceResult.parse(detail));
+                case REJECTS_CONNECTIONS ->
+                    new Detail.Rejections(
+                            value, WireEnum.find(Rejection.values(), detail).orElse(Rejection.OTHER));
+                case FAILING_REQUESTS -> {
+                    Matcher failure = REQUEST_FAILURE.matcher(detail);
+                    yield failure.matches()
+                            ? new Detail.FailedRequests(value, new RequestFailure(failure.group(1), failure.group(2)))
+                            : new Detail.Count(value);
+                }
+                default -> new Detail.None();
+            };
+        }
+
+        void validate() throws FieldRules.InvalidFieldException {
             require("symptom", FieldRules.isId(symptom));
             require("peers", peers.size() <= 16 && peers.stream().allMatch(FieldRules::isHexId));
             require("value", value >= 0 && value <= 1_000_000);
@@ -272,8 +327,7 @@ public final class FindingExchange implements AutoCloseable {
                                 unlisted && symptom == Symptom.DOWN ? Symptom.UNLISTED : symptom,
                                 member,
                                 entry.peers().stream().map(MemberId::parse).toList(),
-                                entry.value(),
-                                entry.detail(),
+                                entry.decode(symptom),
                                 WireEnum.find(RepairAction.values(), entry.action())
                                         .orElse(RepairAction.NONE),
                                 new Finding.Source(Optional.of(age), false, host),
@@ -402,8 +456,8 @@ public final class FindingExchange implements AutoCloseable {
                 FindingSteps.of(plan.action()).equals(plan.steps().stream().findFirst());
         return diagnosed
                 .localCause()
-                .map(cause -> Finding.of(Symptom.DOWN, id.get(), 0)
-                        .withDetail(cause.wireName(), plain ? plan.action() : RepairAction.NONE)
+                .map(cause -> Finding.of(Symptom.DOWN, id.get(), new Detail.Cause(cause))
+                        .withAction(plain ? plan.action() : RepairAction.NONE)
                         .withClues(Finding.Clues.of(assessment.settingsInError()))
                         .from(new Finding.Source(Optional.empty(), false, host)));
     }

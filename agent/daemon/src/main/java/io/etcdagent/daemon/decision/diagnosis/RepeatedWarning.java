@@ -2,10 +2,10 @@ package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.systemd.Journalctl.Entry;
 import java.time.Duration;
 import java.time.Instant;
@@ -111,9 +111,8 @@ final class RepeatedWarning {
 
     private static Finding toFinding(LogLine line, int count, MemberId member) {
         Finding finding = line.startsWith(REJECTION)
-                ? Finding.of(Symptom.REJECTS_CONNECTIONS, member, count)
-                        .withDetail(Rejection.of(line.message()).wireName(), RepairAction.NONE)
-                : Finding.of(Symptom.REPEATED_WARNING, member, count);
+                ? Finding.of(Symptom.REJECTS_CONNECTIONS, member, new Detail.Rejections(count, Rejection.of(line.message())))
+                : Finding.of(Symptom.REPEATED_WARNING, member, new Detail.Count(count));
         String quote = EtcdLog.truncate(ZAP_HEADER.matcher(line.text()).replaceAll(""), 0, 0);
         return finding.withClues(new Finding.Clues(List.of(), List.of(), Optional.of(quote)));
     }

@@ -60,7 +60,7 @@ public final class PeerConnectivityGate {
                 .findFirst()
                 .or(() -> cluster.localId()
                         .filter(id -> !unreached.isEmpty())
-                        .map(id -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, id, unreached, 0)))
+                        .map(id -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, id, unreached)))
                 .map(finding -> fail(finding.describeWithSource(cluster), NextStep.findCause()))
                 .orElseGet(() -> pass("No new peer connection of this member has failed."))
                 .toView(GateId.PEER_CONNECTIVITY, false, overrides);

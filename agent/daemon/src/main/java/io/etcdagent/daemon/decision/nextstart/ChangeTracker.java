@@ -273,8 +273,8 @@ public final class ChangeTracker {
         if (all.size() > MAX_DETAILS) {
             details.add("There are " + (all.size() - MAX_DETAILS) + " more changes.");
         }
-        return Finding.of(Symptom.CHANGED, member, 0)
-                .withDetail("", reverted ? RepairAction.START : RepairAction.NONE)
+        return Finding.of(Symptom.CHANGED, member)
+                .withAction(reverted ? RepairAction.START : RepairAction.NONE)
                 .withClues(new Finding.Clues(
                         changes.stream().map(Change::item).distinct().toList(), details, Optional.empty()));
     }

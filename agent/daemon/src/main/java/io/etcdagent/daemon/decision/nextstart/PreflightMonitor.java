@@ -6,6 +6,7 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
@@ -13,7 +14,6 @@ import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.RepairAction;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -168,7 +168,7 @@ public final class PreflightMonitor implements AutoCloseable {
                 && view.quorum() != Quorum.SERVING
                 && view.status(id).isEmpty();
         Finding down =
-                Finding.of(Symptom.DOWN, id, 0).withDetail(DiagnosisId.ROLLED_BACK.wireName(), RepairAction.NONE);
+                Finding.of(Symptom.DOWN, id, new Detail.Cause(DiagnosisId.ROLLED_BACK));
         return rolledBack ? Stream.concat(Stream.of(down), critical) : critical;
     }
 

@@ -293,7 +293,7 @@ public final class ConnectionProbe {
                         Symptom.HOST_NOT_FOUND,
                         cluster.localId().orElse(MemberId.NONE),
                         List.of(target.member().id()),
-                        UrlHost.port(url)));
+                        new Detail.Port(UrlHost.port(url), /* client= */ false)));
     }
 
     /** Runs on a thread of the executor. */
@@ -368,8 +368,8 @@ public final class ConnectionProbe {
                 symptom,
                 cluster.localId().orElse(MemberId.NONE),
                 List.of(target.member().id()),
-                UrlHost.port(url(target, cluster)));
-        return Optional.of(target.peerPort() ? finding : finding.onClientPort());
+                new Detail.Port(UrlHost.port(url(target, cluster)), /* client= */ !target.peerPort()));
+        return Optional.of(finding);
     }
 
     private Result attempt(Target target, int padding, ClusterView cluster) {

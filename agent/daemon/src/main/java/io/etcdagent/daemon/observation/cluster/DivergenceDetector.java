@@ -64,7 +64,7 @@ public final class DivergenceDetector implements AutoCloseable {
                     Optional.of(ClusterId.parse(clusterId)),
                     List.of(new Group(peers), new Group(members)),
                     members.stream()
-                            .map(member -> Finding.of(Symptom.DIVERGED, member, peers, 0))
+                            .map(member -> Finding.of(Symptom.DIVERGED, member, peers))
                             .toList());
         }
     }
@@ -223,7 +223,7 @@ public final class DivergenceDetector implements AutoCloseable {
         if (majority != null) {
             return compared.stream()
                     .filter(member -> !majority.members().contains(member))
-                    .map(member -> Finding.of(Symptom.DIVERGED, member, majority.members(), 0))
+                    .map(member -> Finding.of(Symptom.DIVERGED, member, majority.members()))
                     .toList();
         }
         String revisions = comparableMembers(view).stream()
@@ -232,7 +232,7 @@ public final class DivergenceDetector implements AutoCloseable {
                 .sorted()
                 .collect(Collectors.joining(", "));
         return List.of(
-                Finding.of(Symptom.DIVERGED_WITHOUT_MAJORITY, compared.get(0), compared.subList(1, compared.size()), 0)
+                Finding.of(Symptom.DIVERGED_WITHOUT_MAJORITY, compared.get(0), compared.subList(1, compared.size()))
                         .withClues(new Finding.Clues(List.of(), List.of("Compared " + revisions), Optional.empty())));
     }
 

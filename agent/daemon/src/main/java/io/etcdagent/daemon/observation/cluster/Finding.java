@@ -2,9 +2,9 @@ package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.RepairAction;
-import io.etcdagent.protocol.WireEnum;
 import java.net.URI;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -21,31 +21,16 @@ import java.util.stream.Stream;
  *
  * @param member the affected member; for a connection, the one from whose host it was made
  * @param peers the members at the other end of the connections, which can include {@code member}
- * @param value the measurement that the symptom's description names
- * @param detail a {@link DiagnosisId} or one of systemd's results. It is looked up, and never shown as it is
  * @param action the next action on the member's host, if that needs no judgment
  */
 public record Finding(
         Symptom symptom,
         MemberId member,
         List<MemberId> peers,
-        long value,
-        String detail,
+        Detail detail,
         RepairAction action,
         Source source,
         Clues clues) {
-
-    /** The detail of a connection finding that is about a client port instead of a peer port. */
-    static final String CLIENT_PORT = "client";
-
-    /** The methods and statuses of {@link Symptom#FAILING_REQUESTS}. */
-    public static final String REQUEST_METHODS = "Range|Put|DeleteRange|Txn|LeaseGrant|Authenticate";
-
-    public static final String REQUEST_STATUSES =
-            "InvalidArgument|NotFound|PermissionDenied|Unauthenticated|ResourceExhausted|FailedPrecondition|OutOfRange";
-
-    private static final Pattern FAILED_REQUEST =
-            Pattern.compile("(" + REQUEST_METHODS + ")-(" + REQUEST_STATUSES + ")");
 
     private static final Pattern PLACEHOLDER = Pattern.compile("[{](\\w+)[}]");
 
@@ -79,33 +64,37 @@ public record Finding(
         }
     }
 
-    public static Finding of(Symptom symptom, MemberId member, List<MemberId> peers, long value) {
-        return new Finding(symptom, member, peers, value, "", RepairAction.NONE, Source.LOCAL, Clues.of(List.of()));
+    public static Finding of(Symptom symptom, MemberId member, List<MemberId> peers, Detail detail) {
+        return new Finding(symptom, member, peers, detail, RepairAction.NONE, Source.LOCAL, Clues.of(List.of()));
     }
 
-    public static Finding of(Symptom symptom, MemberId member, long value) {
-        return of(symptom, member, List.of(), value);
+    public static Finding of(Symptom symptom, MemberId member, List<MemberId> peers) {
+        return of(symptom, member, peers, new Detail.None());
     }
 
-    public Finding withDetail(String newDetail, RepairAction newAction) {
-        return new Finding(symptom, member, peers, value, newDetail, newAction, source, clues);
+    public static Finding of(Symptom symptom, MemberId member, Detail detail) {
+        return of(symptom, member, List.of(), detail);
+    }
+
+    public static Finding of(Symptom symptom, MemberId member) {
+        return of(symptom, member, new Detail.None());
+    }
+
+    public Finding withAction(RepairAction newAction) {
+        return new Finding(symptom, member, peers, detail, newAction, source, clues);
     }
 
     public Finding from(Source newSource) {
-        return new Finding(symptom, member, peers, value, detail, action, newSource, clues);
+        return new Finding(symptom, member, peers, detail, action, newSource, clues);
     }
 
     public Finding withClues(Clues newClues) {
-        return new Finding(symptom, member, peers, value, detail, action, source, newClues);
-    }
-
-    Finding onClientPort() {
-        return withDetail(CLIENT_PORT, action);
+        return new Finding(symptom, member, peers, detail, action, source, newClues);
     }
 
     /** Returns whether it is about connections to a client port. */
     public boolean isAboutClientPort() {
-        return source.clientPort() || (is(Symptom.Category.CONNECTION) && detail.equals(CLIENT_PORT));
+        return source.clientPort() || (detail instanceof Detail.Port port && port.client());
     }
 
     /** Returns whether the member is at either end of it. */
@@ -113,19 +102,19 @@ public record Finding(
         return member.equals(id) || peers.contains(id);
     }
 
-    /** Combines the findings that differ only in their peers, and keeps the largest value. */
+    /** Combines one host's findings about its connections to several peers, and keeps the largest number. */
     static List<Finding> merge(Stream<Finding> findings) {
         Map<List<Object>, Finding> merged = new LinkedHashMap<>();
         findings.forEach(finding -> merged.merge(
-                List.of(finding.symptom, finding.detail),
+                List.of(finding.symptom, finding.isAboutClientPort()),
                 finding,
                 (first, next) -> of(
                                 first.symptom,
                                 first.member,
                                 Stream.concat(first.peers.stream(), next.peers.stream())
                                         .toList(),
-                                Math.max(first.value, next.value))
-                        .withDetail(first.detail, first.action)
+                                next.detail.number() > first.detail.number() ? next.detail : first.detail)
+                        .withAction(first.action)
                         .from(first.source)));
         return List.copyOf(merged.values());
     }
@@ -156,9 +145,12 @@ public record Finding(
     }
 
     public DiagnosisId id() {
-        return symptom == Symptom.DOWN || symptom == Symptom.UNLISTED
-                ? WireEnum.find(DiagnosisId.values(), detail).orElse(symptom.diagnosis())
-                : symptom.diagnosis();
+        return detail instanceof Detail.Cause cause ? cause.id() : symptom.diagnosis();
+    }
+
+    /** Returns how etcd has last exited, or {@link ServiceResult#NONE} if this is not about its exits. */
+    public ServiceResult lastExit() {
+        return detail instanceof Detail.Exits exits ? exits.last() : ServiceResult.NONE;
     }
 
     /** Returns the members at whose end the fault most likely is. A host that reaches nobody is the one to blame. */
@@ -215,7 +207,7 @@ public record Finding(
                         .map(URI::toString)
                         .findFirst()
                         .orElse("");
-            case "value" -> Long.toString(value);
+            case "value" -> Long.toString(detail.number());
             case "state" -> view.find(member).filter(view::isServing).isPresent() ? "unhealthy" : "down";
             case "cause" -> describeCause();
             case "named" -> clues.items().isEmpty() ? "" : "; the error concerns " + ConfigItem.describe(clues.items());
@@ -223,25 +215,12 @@ public record Finding(
             case "items" -> ConfigItem.describe(clues.items());
             case "caSetting" -> isAboutClientPort() ? "its ETCD_TRUSTED_CA_FILE" : "its ETCD_PEER_TRUSTED_CA_FILE";
             case "exit" -> describeExit();
-            case "rejection" -> Rejection.describe(detail);
-            case "requests" -> describeRequests();
+            case "rejection" ->
+                (detail instanceof Detail.Rejections rejections ? rejections.reason() : Rejection.OTHER).describe();
+            case "requests" ->
+                detail instanceof Detail.FailedRequests failed ? failed.failure().describe() : "requests a minute";
             default -> throw new IllegalArgumentException(placeholder);
         };
-    }
-
-    /** The meanings are those of api/v3rpc/rpctypes/error.go in etcd. */
-    private String describeRequests() {
-        Matcher request = FAILED_REQUEST.matcher(detail);
-        if (!request.matches()) {
-            return "requests a minute";
-        }
-        boolean write = request.group(1).equals("Put") || request.group(1).equals("Txn");
-        String usualCause = switch (request.group(2)) {
-            case "InvalidArgument" -> write ? ", as when they are too large for max-request-bytes" : "";
-            case "NotFound" -> ", as when their lease has expired";
-            default -> "";
-        };
-        return request.group(1) + " requests a minute with " + request.group(2) + usualCause;
     }
 
     /** Like {@link #describe}, but as a complete sentence that includes the source. */
@@ -314,14 +293,13 @@ public record Finding(
         };
     }
 
-    /** Translates a service result; see $SERVICE_RESULT in systemd.exec(5). */
     private String describeExit() {
-        return switch (detail) {
-            case "oom-kill" -> "out of memory";
-            case "signal" -> "killed by a signal";
-            case "core-dump" -> "core dump";
-            case "exit-code" -> "error status";
-            case "timeout", "watchdog" -> "timeout";
+        return switch (lastExit()) {
+            case OOM_KILL -> "out of memory";
+            case SIGNAL -> "killed by a signal";
+            case CORE_DUMP -> "core dump";
+            case EXIT_CODE -> "error status";
+            case TIMEOUT, WATCHDOG -> "timeout";
             default -> "cause unknown";
         };
     }

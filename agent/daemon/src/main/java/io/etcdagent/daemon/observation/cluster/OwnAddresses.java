@@ -106,15 +106,14 @@ public final class OwnAddresses {
             return Optional.of(finding(
                             Symptom.CLIENT_URL_LOOPBACK,
                             local,
-                            local.clientUrls().get(0))
-                    .onClientPort());
+                            local.clientUrls().get(0)));
         }
         return urls.stream()
                         .allMatch(url -> UrlHost.port(url) >= 0
                                 && !config.listensOn("listen-client-urls", url)
                                 && fails(url, local, view))
                 ? Optional.of(
-                        finding(Symptom.CLIENT_URL_MISMATCH, local, urls.get(0)).onClientPort())
+                        finding(Symptom.CLIENT_URL_MISMATCH, local, urls.get(0)))
                 : Optional.empty();
     }
 
@@ -145,6 +144,6 @@ public final class OwnAddresses {
     }
 
     private static Finding finding(Symptom symptom, Member local, URI url) {
-        return Finding.of(symptom, local.id(), List.of(local.id()), Math.max(0, UrlHost.port(url)));
+        return Finding.of(symptom, local.id(), List.of(local.id()), new Detail.Port(Math.max(0, UrlHost.port(url)), /* client= */ symptom != Symptom.PEER_URL_MISMATCH));
     }
 }

@@ -8,7 +8,6 @@ import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.protocol.RepairAction;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -152,10 +151,9 @@ public final class RecentEvents {
             boolean ongoing = history.size() >= MIN_EVENTS.getOrDefault(last.symptom(), 0)
                     && now - last.nanos() <= QUIET_PERIOD.toNanos();
             if (last.symptom() == Symptom.CRASHING) {
-                findings.add(Finding.of(ongoing ? Symptom.CRASHING : Symptom.CRASHED, last.member(), history.size())
-                        .withDetail(lastResult.wireName(), RepairAction.NONE));
+                findings.add(Finding.of(ongoing ? Symptom.CRASHING : Symptom.CRASHED, last.member(), new Detail.Exits(history.size(), lastResult)));
             } else if (ongoing) {
-                findings.add(Finding.of(last.symptom(), last.member(), history.size()));
+                findings.add(Finding.of(last.symptom(), last.member(), new Detail.Count(history.size())));
             }
         }
         return findings;

@@ -31,7 +31,7 @@ public enum Rejection implements WireEnum {
                 .orElseThrow();
     }
 
-    static String describe(String wireName) {
-        return WireEnum.find(values(), wireName).orElse(OTHER).description;
+    String describe() {
+        return description;
     }
 }

@@ -122,7 +122,7 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
     private Answer linkWorks(Member first, Member second) {
         long reportingEnds = lostLinks()
                 .filter(link -> joins(link, first, second) || joins(link, second, first))
-                .mapToLong(Finding::value)
+                .mapToLong(link -> link.detail() instanceof Detail.ReportingEnds ends ? ends.number() : 0)
                 .sum();
         if (reportingEnds == 0) {
             return Answer.YES;

@@ -9,7 +9,7 @@ import io.etcdagent.protocol.WireEnum;
  * descriptions.
  */
 public enum Symptom implements WireEnum {
-    /** The member does not serve. The detail is the {@link DiagnosisId} of the cause. */
+    /** The member does not serve. */
     DOWN(Category.FAULT, DiagnosisId.UNKNOWN_ERROR, "{member} is {state} because {cause}{named}"),
     FROZEN(Category.FAULT, DiagnosisId.PROCESS_FROZEN, "The etcd process of {member} is suspended by a signal"),
     DISK_HUNG(Category.FAULT, DiagnosisId.DISK_HUNG, "The disk of {member} hangs"),
@@ -22,7 +22,7 @@ public enum Symptom implements WireEnum {
             DiagnosisId.DIVERGED,
             "The members' data differs, and no majority is proven equal. {details}"),
 
-    // A member's own addresses. Its only peer is itself, and the value is the port.
+    // A member's own addresses. Its only peer is itself.
     CLIENT_URL_MISMATCH(
             Category.CONNECTION,
             DiagnosisId.URL_MISMATCH,
@@ -36,7 +36,7 @@ public enum Symptom implements WireEnum {
             DiagnosisId.URL_MISMATCH,
             "The member list has the peer URL {peerUrl} for {member}, which ETCD_LISTEN_PEER_URLS does not cover"),
 
-    // The value is the port. A restart is the remedy for CA_NOT_RELOADED only if no certificate is at fault.
+    // A restart is the remedy for CA_NOT_RELOADED only if no certificate is at fault.
     CERTIFICATE_UNUSABLE(
             Category.CONNECTION,
             DiagnosisId.TLS_REJECTED,
@@ -93,10 +93,9 @@ public enum Symptom implements WireEnum {
             Category.IMPAIRMENT,
             DiagnosisId.PEER_UNREACHABLE,
             "etcd on {member} cannot connect to {peers}, although its host can"),
-    /** Between two followers, as their own etcd reports it. The value is the number of ends that do, 1 or 2. */
+    /** Between two followers, as their own etcd reports it. */
     DISCONNECTED(
             Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "etcd has no connection between {member} and {peers}"),
-    /** The detail is systemd's result. */
     CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
     SLOW_DISK(Category.IMPAIRMENT, DiagnosisId.SLOW_DISK, "The disk of {member} is slow: a write takes {value} ms"),
     CPU_STARVED(Category.IMPAIRMENT, DiagnosisId.CPU_STARVED, "etcd on {member} waits for a CPU {value}% of the time"),
@@ -126,7 +125,6 @@ public enum Symptom implements WireEnum {
     // Evidence. A change is only a suspect, and any client can make etcd log or count an error.
     /** Made only while the member is unwell. The action is {@code START} if the files have been reverted since etcd started. */
     CHANGED(Category.WARNING, DiagnosisId.CHANGED, "Changed on {member} since it last worked: {items}"),
-    /** The detail is a {@link Rejection}. */
     REJECTS_CONNECTIONS(
             Category.WARNING,
             DiagnosisId.REJECTED_CONNECTIONS,
@@ -135,7 +133,6 @@ public enum Symptom implements WireEnum {
             Category.WARNING,
             DiagnosisId.REPEATED_WARNING,
             "etcd on {member} has logged the same warning {value} or more times within a minute"),
-    /** The detail is the gRPC method and status, such as {@code Put-NotFound}. */
     FAILING_REQUESTS(Category.WARNING, DiagnosisId.FAILING_REQUESTS, "etcd on {member} refuses {value} {requests}"),
 
     // These are the critical health checks of the same name.

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.client.EtcdHttp;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
@@ -53,10 +53,11 @@ public record EtcdMetrics(
 
     /** Omits the statuses that follow from an outage, and the many series that are still zero. */
     private static final Pattern FAILED_REQUESTS = Pattern.compile("grpc_server_handled_total[{]grpc_code=\"("
-            + Finding.REQUEST_STATUSES + ")\",grpc_method=\"(" + Finding.REQUEST_METHODS + ")\"\\S*");
+            + RequestFailure.STATUSES + ")\",grpc_method=\"(" + RequestFailure.METHODS + ")\"\\S*");
 
     /** The agents' own reads need no permission, and Kubernetes retries a read of a compacted revision. */
-    private static final Set<String> ROUTINE_FAILURES = Set.of("Range-PermissionDenied", "Range-OutOfRange");
+    private static final Set<RequestFailure> ROUTINE_FAILURES =
+            Set.of(new RequestFailure("Range", "PermissionDenied"), new RequestFailure("Range", "OutOfRange"));
 
     /** Matches one line of a metric that this class reads, in the Prometheus text format. */
     static final Pattern SAMPLE = Pattern.compile(
@@ -69,14 +70,14 @@ public record EtcdMetrics(
      * @param slowRequests the requests that took etcd longer than 100 ms to execute
      * @param memoryBytes what Go has taken from the kernel. Excludes the database file, whose pages can be reclaimed
      * @param inactivePeers how often etcd has probed each serving peer that it does not consider connected
-     * @param failedRequests by method and status, as in {@code Put-NotFound}
+     * @param failedRequests by method and status
      */
     public record Load(
             double slowRequests,
             double cpuSeconds,
             double memoryBytes,
             Map<MemberId, Double> inactivePeers,
-            Map<String, Double> failedRequests) {}
+            Map<RequestFailure, Double> failedRequests) {}
 
     /**
      * A latency histogram.
@@ -184,12 +185,12 @@ public record EtcdMetrics(
                 .sum();
     }
 
-    private static Map<String, Double> failedRequests(Map<String, Double> samples) {
-        Map<String, Double> failed = new TreeMap<>();
+    private static Map<RequestFailure, Double> failedRequests(Map<String, Double> samples) {
+        Map<RequestFailure, Double> failed = new TreeMap<>();
         samples.forEach((name, count) -> {
             Matcher series = FAILED_REQUESTS.matcher(name);
             if (series.matches()) {
-                failed.put(series.group(2) + "-" + series.group(1), count);
+                failed.put(new RequestFailure(series.group(2), series.group(1)), count);
             }
         });
         failed.keySet().removeAll(ROUTINE_FAILURES);

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import java.net.URI;
@@ -124,7 +125,7 @@ public final class LinkProbe {
             for (MemberId second : ids.subList(index + 1, ids.size())) {
                 int ends = (reportsLost(first, second) ? 1 : 0) + (reportsLost(second, first) ? 1 : 0);
                 if (ends > 0) {
-                    findings.add(Finding.of(Symptom.DISCONNECTED, first, List.of(second), ends));
+                    findings.add(Finding.of(Symptom.DISCONNECTED, first, List.of(second), new Detail.ReportingEnds(ends)));
                 }
             }
         }

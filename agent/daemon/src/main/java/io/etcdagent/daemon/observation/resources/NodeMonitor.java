@@ -238,7 +238,7 @@ public final class NodeMonitor implements AutoCloseable {
         // A thread that waits for a FUSE or network file system looks idle, but this monitor then waits too.
         return deadline != null && deadline.isExpired()
                 ? cluster.get().localId().stream()
-                        .map(id -> Finding.of(Symptom.DISK_HUNG, id, 0))
+                        .map(id -> Finding.of(Symptom.DISK_HUNG, id))
                         .toList()
                 : findings;
     }
@@ -320,7 +320,7 @@ public final class NodeMonitor implements AutoCloseable {
         return checks.stream()
                 .filter(check -> check.state() == CheckState.CRITICAL)
                 .flatMap(check -> WireEnum.find(Symptom.values(), check.id()).stream())
-                .map(symptom -> Finding.of(symptom, member, 0));
+                .map(symptom -> Finding.of(symptom, member));
     }
 
     private boolean isServing(MemberId id) {

@@ -1,10 +1,11 @@
 package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
-import io.etcdagent.protocol.RepairAction;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -58,17 +59,17 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
 
     List<Finding> findings(MemberId member) {
         return Stream.of(
-                        hang().map(symptom -> Finding.of(symptom, member, 0)),
+                        hang().map(symptom -> Finding.of(symptom, member)),
                         slowDisk(EtcdMetrics::walFsync, MAX_FSYNC_SECONDS)
                                 .or(() -> slowDisk(EtcdMetrics::backendCommit, MAX_COMMIT_SECONDS))
-                                .map(millis -> Finding.of(Symptom.SLOW_DISK, member, millis)),
-                        cpuWaitPercent().map(percent -> Finding.of(Symptom.CPU_STARVED, member, percent)),
-                        slowRequests(MIN_BUSY_CPUS).map(requests -> Finding.of(Symptom.OVERLOADED, member, requests)),
+                                .map(millis -> Finding.of(Symptom.SLOW_DISK, member, new Detail.Millis(millis))),
+                        cpuWaitPercent().map(percent -> Finding.of(Symptom.CPU_STARVED, member, new Detail.Percent(percent))),
+                        slowRequests(MIN_BUSY_CPUS).map(requests -> Finding.of(Symptom.OVERLOADED, member, new Detail.Count(requests))),
                         Optional.of(unreachedPeers())
                                 .filter(peers -> !peers.isEmpty())
-                                .map(peers -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, member, peers, 0)),
+                                .map(peers -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, member, peers)),
                         failingRequests(member),
-                        memoryPercent().map(percent -> Finding.of(Symptom.MEMORY, member, percent)))
+                        memoryPercent().map(percent -> Finding.of(Symptom.MEMORY, member, new Detail.Percent(percent))))
                 .flatMap(Optional::stream)
                 .toList();
     }
@@ -91,21 +92,20 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
 
     /** A burst, as when a token has expired, is in one interval only. */
     private Optional<Finding> failingRequests(MemberId member) {
-        Map<String, Double> earlier = failuresPerMinute(1);
+        Map<RequestFailure, Double> earlier = failuresPerMinute(1);
         return failuresPerMinute(0).entrySet().stream()
                 .filter(failure -> earlier.containsKey(failure.getKey()))
                 .max(Map.Entry.comparingByValue())
-                .map(failure -> Finding.of(Symptom.FAILING_REQUESTS, member, Math.round(failure.getValue()))
-                        .withDetail(failure.getKey(), RepairAction.NONE));
+                .map(failure -> Finding.of(Symptom.FAILING_REQUESTS, member, new Detail.FailedRequests(Math.round(failure.getValue()), failure.getKey())));
     }
 
-    private Map<String, Double> failuresPerMinute(int age) {
+    private Map<RequestFailure, Double> failuresPerMinute(int age) {
         if (scrapes.size() < age + 2) {
             return Map.of();
         }
         EtcdMetrics end = fromEnd(scrapes, age);
         EtcdMetrics start = fromEnd(scrapes, age + 1);
-        Map<String, Double> rates = new TreeMap<>(end.load().failedRequests());
+        Map<RequestFailure, Double> rates = new TreeMap<>(end.load().failedRequests());
         rates.replaceAll((kind, count) -> count - start.load().failedRequests().getOrDefault(kind, 0.0));
         rates.values().removeIf(count -> count < 2 || 60 * count / seconds(start, end) < MIN_FAILURES_PER_MINUTE);
         rates.replaceAll((kind, count) -> 60 * count / seconds(start, end));

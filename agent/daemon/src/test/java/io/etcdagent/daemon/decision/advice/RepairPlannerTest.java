@@ -43,6 +43,7 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
@@ -187,17 +188,16 @@ final class RepairPlannerTest {
                             .otherCluster(size, rebuilt().members().orElseThrow());
             }
             switch (complication) {
-                case HUNG_DISK -> fixture.finding(Finding.of(Symptom.DISK_HUNG, ClusterFixture.id(1), 0));
+                case HUNG_DISK -> fixture.finding(Finding.of(Symptom.DISK_HUNG, ClusterFixture.id(1)));
                 case SLOW_LEADER ->
-                    fixture.finding(Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), 900))
+                    fixture.finding(Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), new Detail.Millis(900)))
                             .readFails(3);
-                case FREQUENT_ELECTIONS -> fixture.finding(Finding.of(Symptom.ELECTIONS, ClusterFixture.id(1), 5));
+                case FREQUENT_ELECTIONS -> fixture.finding(Finding.of(Symptom.ELECTIONS, ClusterFixture.id(1), new Detail.Count(5)));
                 case DIVERGED_VOTER ->
                     fixture.finding(Finding.of(
                             Symptom.DIVERGED,
                             ClusterFixture.id(3),
-                            List.of(ClusterFixture.id(1), ClusterFixture.id(2)),
-                            0));
+                            List.of(ClusterFixture.id(1), ClusterFixture.id(2))));
                 case NO_MEMBER_LIST -> fixture.noMemberList();
                 case AGENT_REJECTED -> IntStream.rangeClosed(2, size).forEach(fixture::deniesAccess);
                 case RESTORED_CLUSTER ->

@@ -52,6 +52,7 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
@@ -179,15 +180,15 @@ final class DiagnosisTest {
         DiagnosisReport diagnosis = assertFindings(
                 List.of(DiagnosisId.DISK_HUNG),
                 failingReads(Duration.ofMinutes(2))
-                        .cluster(cluster -> cluster.finding(Finding.of(Symptom.DISK_HUNG, ClusterFixture.id(1), 0))));
+                        .cluster(cluster -> cluster.finding(Finding.of(Symptom.DISK_HUNG, ClusterFixture.id(1)))));
 
         assertFalse(steps(diagnosis).contains("recover"), diagnosis::toString);
     }
 
     @Test
     void diagnose_slowDisk_movesLeadershipOnlyFromLeader() {
-        Finding slowLeader = Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(1), 700);
-        Finding slowFollower = Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), 700);
+        Finding slowLeader = Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(1), new Detail.Millis(700));
+        Finding slowFollower = Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), new Detail.Millis(700));
 
         List<NextStep> steps =
                 EvidenceFixture.planFor(ClusterFixture.of(3).finding(slowLeader).finding(slowFollower));

@@ -239,7 +239,7 @@ public final class EvidenceFixture {
 
     EvidenceFixture changed(ConfigItem item) {
         cluster.finding(
-                Finding.of(Symptom.CHANGED, ClusterFixture.id(1), 0).withClues(Finding.Clues.of(List.of(item))));
+                Finding.of(Symptom.CHANGED, ClusterFixture.id(1)).withClues(Finding.Clues.of(List.of(item))));
         return this;
     }
 

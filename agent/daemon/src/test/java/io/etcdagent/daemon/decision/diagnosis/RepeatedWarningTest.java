@@ -4,7 +4,9 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.systemd.Journalctl.Entry;
 import java.time.Instant;
@@ -45,8 +47,8 @@ final class RepeatedWarningTest {
             Finding finding = find(line, 20, 1, 1).orElseThrow();
 
             assertEquals(
-                    List.of(Symptom.REJECTS_CONNECTIONS, 20L, "expired"),
-                    List.of(finding.symptom(), finding.value(), finding.detail()));
+                    List.of(Symptom.REJECTS_CONNECTIONS, new Detail.Rejections(20, Rejection.EXPIRED)),
+                    List.of(finding.symptom(), finding.detail()));
             assertTrue(finding.clues().logLine().orElseThrow().contains("40000"));
         }
     }

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -46,7 +47,7 @@ class PeerConnectivityGateTest {
     @Test
     void check_publishedFinding_hasNoEffect() {
         assertTrue(allowsStop(ClusterFixture.of(3)
-                .finding(Finding.of(Symptom.UNREACHABLE, id(2), List.of(id(1), id(3)), 2380)
+                .finding(Finding.of(Symptom.UNREACHABLE, id(2), List.of(id(1), id(3)), new Detail.Port(2380, /* client= */ false))
                         .from(new Finding.Source(Optional.of(Duration.ZERO), false)))));
     }
 

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import java.util.ArrayList;
@@ -50,7 +51,7 @@ class VitalsTest {
                 OptionalDouble.empty(),
                 false,
                 new EtcdMetrics.Load(
-                        slowRequests, cpuSeconds, 900, inactivePeers, Map.of("Put-NotFound", failedPuts))));
+                        slowRequests, cpuSeconds, 900, inactivePeers, Map.of(new RequestFailure("Put", "NotFound"), failedPuts))));
     }
 
     private List<Symptom> symptoms(long memoryLimit) {

@@ -1,0 +1,46 @@
+package io.etcdagent.daemon.observation.cluster;
+
+import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.protocol.DiagnosisId;
+
+/** What a {@link Finding} has measured or identified. Its symptom determines the type. No detail holds free text. */
+public sealed interface Detail {
+
+    /** Returns the number that the symptom's description shows, or 0 if it has none. */
+    default long number() {
+        return 0;
+    }
+
+    /** The symptom says it all. */
+    record None() implements Detail {}
+
+    /** Why a member is down. */
+    record Cause(DiagnosisId id) implements Detail {}
+
+    /** The port of a failed connection, which is a peer port unless it is known to be a client port. */
+    record Port(long number, boolean client) implements Detail {}
+
+    /** How long a write or a round trip takes. */
+    record Millis(long number) implements Detail {}
+
+    /** How far two clocks differ. */
+    record Seconds(long number) implements Detail {}
+
+    /** A share of the time, or of a limit. */
+    record Percent(long number) implements Detail {}
+
+    /** How often something has happened in the period that the symptom names. */
+    record Count(long number) implements Detail {}
+
+    /** How many of the two ends of a link report it as lost. */
+    record ReportingEnds(long number) implements Detail {}
+
+    /** How often etcd has exited, and how it did the last time. */
+    record Exits(long number, ServiceResult last) implements Detail {}
+
+    /** How many connections etcd has rejected, and why. */
+    record Rejections(long number, Rejection reason) implements Detail {}
+
+    /** How many requests a minute etcd refuses, and which. */
+    record FailedRequests(long number, RequestFailure failure) implements Detail {}
+}
