@@ -3,15 +3,13 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import java.util.List;
-import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The response to {@code GET /v1/health}.
  *
  * @param verdict the worse of the cluster verdict and the node verdict
- * @param reasons the reasons of both verdicts and the warnings, each once and most severe first. Agents before 0.3.0
- *     send none
+ * @param reasons the reasons of both verdicts and the warnings, each once and most severe first
  * @param findings what this agent has measured and the others have published about the members, most severe first
  * @param operation the operation running on this node, if any
  * @param disruption the disruption record as last read from etcd, if any
@@ -35,10 +33,6 @@ public record HealthReport(
         @Nullable String coordinationWarning,
         List<CheckView> checks,
         List<NextStep> next) {
-
-    public HealthReport {
-        reasons = Objects.requireNonNullElse(reasons, List.of());
-    }
 
     public HealthReport withReasons(List<Reason> newReasons) {
         return new HealthReport(

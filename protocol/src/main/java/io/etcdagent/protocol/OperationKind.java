@@ -1,7 +1,5 @@
 package io.etcdagent.protocol;
 
-import java.util.List;
-
 /** The operations that an agent can run on its local member. */
 public enum OperationKind implements WireEnum {
     /** Stops etcd, starts it and waits until it has caught up. */
@@ -39,12 +37,6 @@ public enum OperationKind implements WireEnum {
 
     /** Removes another member, which must be dead, from the cluster. The local etcd keeps running. */
     REMOVE;
-
-    @Override
-    public List<String> retiredNames() {
-        // What remains of an interrupted update of the peer URL is a restart.
-        return this == RESTART ? List.of("update-peer-url") : List.of();
-    }
 
     /** Returns whether the operation stays in effect until etcd is explicitly started. */
     public boolean needsExplicitStart() {

@@ -1,7 +1,5 @@
 package io.etcdagent.protocol;
 
-import java.util.List;
-
 /** The phases of an operation. Each {@link OperationKind} uses a subset of them. */
 public enum Phase implements WireEnum {
     /** Wait for the restart lock. */
@@ -69,12 +67,7 @@ public enum Phase implements WireEnum {
 
     /**
      * The last phase of a stop or a guarded job, in which etcd may stay down until it is started explicitly. It shares
-     * its value with {@link #HOOK}, because agents of version 0.2.0 write that value and reject a record with a new one.
+     * its value with {@link #HOOK}, because agents of version 0.3.0 write that value and reject a record with a new one.
      */
     public static final Phase STOPPED = HOOK;
-
-    @Override
-    public List<String> retiredNames() {
-        return this == STOP ? List.of("update") : List.of();
-    }
 }

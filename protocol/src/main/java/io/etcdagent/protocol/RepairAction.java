@@ -1,7 +1,5 @@
 package io.etcdagent.protocol;
 
-import java.util.List;
-
 /** What a plan does next. Its {@link NextStep}s say how, and on which host. */
 public enum RepairAction implements WireEnum {
     NONE,
@@ -20,10 +18,5 @@ public enum RepairAction implements WireEnum {
     REBUILD,
     ACCEPT_ROLLBACK,
     REMOVE,
-    CLEAR_ALARM;
-
-    @Override
-    public List<String> retiredNames() {
-        return this == FIX_MANUALLY ? List.of("update-peer-url") : List.of();
-    }
+    CLEAR_ALARM
 }

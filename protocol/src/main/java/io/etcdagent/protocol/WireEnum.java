@@ -1,6 +1,5 @@
 package io.etcdagent.protocol;
 
-import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -14,14 +13,6 @@ public interface WireEnum {
     /** Returns the name in kebab case. */
     default String wireName() {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
-    }
-
-    /**
-     * Returns the wire names that only version 0.2.0 writes, and that are read as this constant. They are accepted in
-     * stored values and in responses, but not in requests.
-     */
-    default List<String> retiredNames() {
-        return List.of();
     }
 
     /** Returns the constant with the given wire name, or empty if this version has none. */

@@ -10,7 +10,6 @@ import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.HealthReport.MemberFinding;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -27,7 +26,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
-import java.util.stream.Stream;
 
 /**
  * Lays out a health report: the outcome, the causes, the members, and the next step. The agent decides what is said,
@@ -47,7 +45,7 @@ final class HealthScreen {
         this.report = report;
         this.detail = detail;
         this.columns = columns;
-        this.reasons = report.reasons().isEmpty() ? untypedReasons(report) : report.reasons();
+        this.reasons = report.reasons();
     }
 
     static List<String> format(HealthReport report, List<NextStep> steps, boolean detail, int columns) {
@@ -58,20 +56,6 @@ final class HealthScreen {
         screen.addChecks();
         screen.lines.addAll(NoticeLayout.formatNextSteps(steps, columns));
         return screen.lines;
-    }
-
-    /** An agent of 0.2.0 sends only the sentences. */
-    private static List<Reason> untypedReasons(HealthReport report) {
-        Stream<Reason> problems = Stream.concat(report.cluster().reasons().stream(), report.node().reasons().stream())
-                .distinct()
-                .map(message -> Reason.problem(ReasonKind.AGENT, message));
-        Stream<Reason> warnings = Stream.concat(
-                        report.findings().stream()
-                                .filter(MemberFinding::warning)
-                                .map(MemberFinding::message),
-                        Stream.ofNullable(report.coordinationWarning()))
-                .map(message -> Reason.warning(ReasonKind.AGENT, message));
-        return Stream.concat(problems, warnings).toList();
     }
 
     private void add(String indent, String text) {

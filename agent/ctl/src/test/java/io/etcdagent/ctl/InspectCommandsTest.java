@@ -137,7 +137,8 @@ final class InspectCommandsTest extends CtlFixture {
     void health_unhealthyAndUnstartedMembers_areListed() throws IOException {
         ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("etcd-2 (2f) is slow"), null);
         startAgent(json(
-                new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)));
+                new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)
+                        .withReasons(List.of(Reason.problem(ReasonKind.MEMBER, "etcd-2 (2f) is slow")))));
 
         assertEquals(5, assertOutContains("""
                 ID  NAME    VERDICT    ROLE     VERSION  RAFT INDEX  APPLIED  DB SIZE   IN USE    ENDPOINT
@@ -162,7 +163,8 @@ final class InspectCommandsTest extends CtlFixture {
     void health_nodeWorseThanCluster_reportsNodeFirstAndExitsDegraded() throws IOException {
         UnitView unit = new UnitView("etcd.service", "systemd", "failed", "failed", null, null, 0, "exit-code");
         NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd.service has failed (Result: exit-code)"), unit, true);
-        startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)));
+        startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)
+                .withReasons(List.of(Reason.problem(ReasonKind.UNIT, node.reasons().get(0))))));
 
         assertEquals(new CtlResult(5, """
                 Host host1 is unavailable: etcd.service has failed (Result: exit-code)
@@ -216,25 +218,6 @@ final class InspectCommandsTest extends CtlFixture {
         startAgent(json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER), true, 65_000, null)));
 
         assertEquals(0, assertOutContains("etcd-2 (2f) is slow\nWarning: This list is 1m05s old", ctl("members")));
-    }
-
-    @Test
-    void health_agentWithoutTypedReasons_printsItsWarning() throws IOException {
-        startAgent(json(new HealthReport(
-                Verdict.HEALTHY,
-                HEALTHY_CLUSTER,
-                List.of(),
-                HEALTHY_NODE,
-                List.of(),
-                List.of(),
-                null,
-                null,
-                null,
-                "No quorum.",
-                List.of(),
-                List.of())));
-
-        assertEquals(0, assertOutContains("Warning: No quorum.\n", ctl("health")));
     }
 
     @Test

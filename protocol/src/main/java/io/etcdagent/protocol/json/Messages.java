@@ -32,9 +32,8 @@ public final class Messages {
     private static final Pattern POSITION = Pattern.compile("(?:at )?at position: ([0-9]{1,9})");
 
     // Shared by the whole process, because creating a Jsonb appends to static lists that are not thread-safe.
-    private static final Jsonb LENIENT = createJsonb(/* strict= */ false, /* retiredNames= */ true);
-    private static final Jsonb STORED = createJsonb(/* strict= */ true, /* retiredNames= */ true);
-    private static final Jsonb STRICT = createJsonb(/* strict= */ true, /* retiredNames= */ false);
+    private static final Jsonb LENIENT = createJsonb(/* strict= */ false);
+    private static final Jsonb STRICT = createJsonb(/* strict= */ true);
 
     private static final Map<Class<?>, List<RecordComponent>> COMPONENTS = new ConcurrentHashMap<>();
 
@@ -43,12 +42,12 @@ public final class Messages {
 
     private Messages() {}
 
-    private static Jsonb createJsonb(boolean strict, boolean retiredNames) {
+    private static Jsonb createJsonb(boolean strict) {
         return Jsonb.builder()
                 .serializeNulls(false)
                 .serializeEmpty(true)
                 .failOnUnknown(strict)
-                .add((Type type, Jsonb jsonb) -> wireEnumAdapter(type, retiredNames))
+                .add((Type type, Jsonb jsonb) -> wireEnumAdapter(type))
                 .build();
     }
 
@@ -87,11 +86,6 @@ public final class Messages {
      */
     public static <T extends Record> T readStrict(byte[] json, Class<T> type) throws MalformedMessageException {
         return read(STRICT, json, type);
-    }
-
-    /** Like {@link #readStrict}, but accepts {@linkplain WireEnum#retiredNames retired names}, as a response does. */
-    public static <T extends Record> T readStored(byte[] json, Class<T> type) throws MalformedMessageException {
-        return read(STORED, json, type);
     }
 
     private static <T extends Record> T read(Jsonb jsonb, byte[] json, Class<T> type) throws MalformedMessageException {
@@ -194,7 +188,7 @@ public final class Messages {
      * Creates the adapter for a {@link WireEnum}. The generated enum adapters fill static tables and are not
      * thread-safe.
      */
-    private static @Nullable JsonAdapter<?> wireEnumAdapter(Type type, boolean retiredNames) {
+    private static @Nullable JsonAdapter<?> wireEnumAdapter(Type type) {
         if (!(type instanceof Class<?> enumClass && enumClass.isEnum() && WireEnum.class.isAssignableFrom(enumClass))) {
             return null;
         }
@@ -202,9 +196,6 @@ public final class Messages {
         for (Object element : enumClass.getEnumConstants()) {
             WireEnum constant = (WireEnum) element;
             constants.put(constant.wireName(), constant);
-            if (retiredNames) {
-                constant.retiredNames().forEach(name -> constants.put(name, constant));
-            }
         }
         return new WireEnumAdapter(Map.copyOf(constants));
     }

@@ -91,15 +91,6 @@ class MessagesTest {
     }
 
     @Test
-    void readStrict_retiredName_throws() throws MalformedMessageException {
-        byte[] json = utf8("{\"kind\":\"update-peer-url\"}");
-
-        assertEquals(
-                "restart", Messages.read(json, OperationRequest.class).kind().wireName());
-        assertThrows(MalformedMessageException.class, () -> Messages.readStrict(json, OperationRequest.class));
-    }
-
-    @Test
     void read_malformedInput_reportsPositionAndReason() throws MalformedMessageException {
         assertMalformed("", GateView.class, "at byte 0");
         assertMalformed("{\"name\":\"n\",\"hard\":maybe}", GateView.class, "invalid JSON at byte ");

@@ -37,8 +37,8 @@ import org.jspecify.annotations.Nullable;
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
  * @param holdDownReason why etcd is being kept stopped until an operator starts it
- * @param mismatch how version 0.2.0, which has no outcome, stores {@link OperationOutcome#FAILED_VERIFICATION}
- * @param outcome null while the operation is running, and if 0.2.0 has ended it; use {@link #findOutcome}
+ * @param mismatch unused. Version 0.3.0 writes it, and a checkpoint with an unknown field is rejected
+ * @param outcome null while the operation is running; use {@link #findOutcome}
  */
 @Json
 public record OperationCheckpoint(
@@ -187,21 +187,7 @@ public record OperationCheckpoint(
         if (isRunning()) {
             return Optional.empty();
         }
-        return Optional.of(outcome == null ? outcomeOfPreviousRelease() : outcome);
-    }
-
-    /** Version 0.2.0 shows the outcome only in the state and the phase. */
-    private OperationOutcome outcomeOfPreviousRelease() {
-        if (mismatch) {
-            return OperationOutcome.FAILED_VERIFICATION;
-        }
-        if (state == OperationState.SUCCEEDED) {
-            return OperationOutcome.COMPLETED;
-        }
-        if (state != OperationState.FAILED || !PhaseRules.mayHaveAffectedEtcd(kind, phase)) {
-            return OperationOutcome.NO_EFFECT;
-        }
-        return hasStoppedForRestart() && holdDownReason == null ? OperationOutcome.RESTARTED : OperationOutcome.UNKNOWN;
+        return Optional.of(Objects.requireNonNullElse(outcome, OperationOutcome.UNKNOWN));
     }
 
     /** Returns the outcome if this is the finished restart of the given invocation of etcd. */
@@ -339,7 +325,7 @@ public record OperationCheckpoint(
                     previous,
                     baseline,
                     holdDownReason,
-                    source.mismatch || outcome == OperationOutcome.FAILED_VERIFICATION,
+                    source.mismatch,
                     outcome);
         }
     }

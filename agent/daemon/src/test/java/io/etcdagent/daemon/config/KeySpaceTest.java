@@ -6,8 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.host.time.SystemTime;
@@ -34,7 +32,7 @@ class KeySpaceTest {
             """;
 
     /**
-     * A value in the format of version 0.2.0. Later versions must still be able to read it.
+     * A value in the format of an earlier release. Later versions must still be able to read it.
      *
      * @param affectsSafety whether an unknown field must be rejected
      */
@@ -90,18 +88,6 @@ class KeySpaceTest {
                     "symptom":"added-later","peers":["b2"],"value":700,"detail":"","action":"none","since":1
                     """),
             new Sample("rebuild", true, "\"clusterId\":\"c1\",\"revision\":1,\"index\":1"));
-
-    @Test
-    void read_peerUrlUpdateOfPreviousRelease_isRestart() throws Exception {
-        String fields = DISRUPTION.replace("restart", "update-peer-url").replace("stop", "update");
-
-        assertEquals(readDisruption(DISRUPTION), readDisruption(fields));
-    }
-
-    private static Disruption readDisruption(String fields) throws UnsupportedFormatException {
-        String json = new Sample("disruption", true, fields).json();
-        return DisruptionRecord.FORMAT.read(new KeyValue(PREFIX + "/disruption", json, 1, 1, 1));
-    }
 
     @Test
     void samples_coverEverySection() {

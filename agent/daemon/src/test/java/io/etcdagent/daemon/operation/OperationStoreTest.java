@@ -14,12 +14,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class OperationStoreTest {
@@ -41,36 +39,15 @@ class OperationStoreTest {
     }
 
     @Test
-    void read_peerUrlUpdateOfPreviousRelease_isRestart() throws Exception {
-        OperationCheckpoint restart = checkpoint(OperationKind.RESTART, Phase.STOP, "run-1", null);
-        String json = VersionedJson.write(restart)
-                .replace("\"restart\"", "\"update-peer-url\"")
-                .replace("\"stop\"", "\"update\"");
-        Files.writeString(directory.resolve("checkpoint"), json);
-
-        assertEquals(Optional.of(restart), store("checkpoint").read());
-    }
-
-    @ParameterizedTest
-    @CsvSource({
-        "succeeded, CLEANUP, false, COMPLETED",
-        "failed, START, false, RESTARTED",
-        "failed, VERIFY, true, FAILED_VERIFICATION",
-        "failed, RECORD, false, NO_EFFECT",
-        "refused, STOP, false, NO_EFFECT",
-        "failed, STOP, false, UNKNOWN",
-        "running, VERIFY, false,"
-    })
-    void read_restartOfPreviousRelease_hasOutcome(
-            String state, Phase phase, boolean mismatch, @Nullable OperationOutcome expected) throws Exception {
-        String json = VersionedJson.write(checkpoint(OperationKind.RESTART, phase, "run-1", null))
-                .replace("running", state)
-                .replace("\"mismatch\":false", "\"mismatch\":" + mismatch);
+    void read_failedVerificationOfPreviousRelease_hasOutcome() throws Exception {
+        String json = VersionedJson.write(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null))
+                .replace("running", "failed")
+                .replace("\"mismatch\":false", "\"mismatch\":true,\"outcome\":\"failed-verification\"");
         Files.writeString(directory.resolve("checkpoint"), json);
 
         OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
 
-        assertEquals(Optional.ofNullable(expected), checkpoint.findOutcomeOfRestart("run-1"));
+        assertEquals(Optional.of(OperationOutcome.FAILED_VERIFICATION), checkpoint.findOutcomeOfRestart("run-1"));
         assertEquals(Optional.empty(), checkpoint.findOutcomeOfRestart("run-2"));
     }
 

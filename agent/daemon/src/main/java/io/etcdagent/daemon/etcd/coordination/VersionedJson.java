@@ -66,7 +66,7 @@ public final class VersionedJson {
             throws CoordinationException.UnsupportedFormatException {
         read(json, type, source);
         try {
-            return Messages.readStored(
+            return Messages.readStrict(
                     VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {
             throw new CoordinationException.UnsupportedFormatException(

@@ -371,7 +371,7 @@ public final class RolloutPlanner {
         gates.addAll(
                 clusterKey.passed()
                         ? hostChecks.checkAll(
-                                target.isPresent() ? members : withoutOldAgents(members),
+                                members,
                                 target,
                                 hook,
                                 overrides,
@@ -380,19 +380,6 @@ public final class RolloutPlanner {
                                         GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
                                 .withCause(GateId.CLUSTER_KEY)));
         return gates;
-    }
-
-    /** An agent before 0.3.0, which registers no settings, answers only for an upgrade. It checks its hook when its turn comes. */
-    private List<RolloutMemberView> withoutOldAgents(List<RolloutMemberView> members) {
-        try {
-            Set<String> old = registry.agents().stream()
-                    .filter(agent -> agent.settings() == null)
-                    .map(AgentView::memberId)
-                    .collect(Collectors.toSet());
-            return members.stream().filter(member -> !old.contains(member.id())).toList();
-        } catch (CoordinationException e) {
-            return members;
-        }
     }
 
     private static GateView checkMembersHealthy(ClusterView cluster) {
