@@ -24,6 +24,7 @@ import java.nio.file.Path;
 import java.time.Clock;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
@@ -97,11 +98,11 @@ public record ConfigReport(
 
     /** Returns a copy with the preflight findings added. */
     public ConfigReport withPreflight(PreflightReport preflight) {
-        // A warning is not shown twice if the preflight quotes it.
+        // A warning about a file is left out if the preflight reports that file.
         List<ConfigProblem> others = problems.stream()
                 .filter(problem -> problem.blocking()
                         || preflight.findings().stream()
-                                .noneMatch(finding -> finding.message().startsWith(problem.message())))
+                                .allMatch(finding -> Collections.disjoint(finding.files(), problem.files())))
                 .toList();
         return new ConfigReport(values, errors, config, discoveryResult, others)
                 .withProblems(preflight.findings().stream()

@@ -11,7 +11,6 @@ import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.diagnosis.Diagnosis.Match;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.StartSafety;
@@ -101,11 +100,14 @@ final class Assessor {
         if (data != Data.USABLE && data != Data.UNKNOWN) {
             return List.of();
         }
-        Stream<String> errors = Stream.concat(
-                matches.stream().filter(Match::canExplainExit).flatMap(match -> match.line().stream()),
-                context.preflight().restartBlockers().stream().map(PreflightFinding::message));
-        return errors.flatMap(error ->
-                        evidence.localConfig().map(config -> config.settings().findMentioned(error)).stream())
+        return evidence.localConfig().stream()
+                .flatMap(config -> Stream.concat(
+                        matches.stream()
+                                .filter(Match::canExplainExit)
+                                .flatMap(match -> match.line().stream())
+                                .map(line -> config.settings().findMentioned(line)),
+                        context.preflight().restartBlockers().stream()
+                                .map(finding -> finding.findConcerned(config.settings()))))
                 .filter(names -> !names.isEmpty())
                 .findFirst()
                 .map(names -> names.stream().map(ConfigItem::setting).toList())

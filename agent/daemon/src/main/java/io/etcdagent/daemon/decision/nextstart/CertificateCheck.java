@@ -100,7 +100,7 @@ final class CertificateCheck {
                 findings.add(invalidCertificate(
                         "The peer certificate " + client.get().file()
                                 + " lacks the extended key usage clientAuth, so the other members would reject it.",
-                        RENEW_REMEDY));
+                        RENEW_REMEDY).concerningFiles(List.of(client.get().file())));
             }
         }
         return findings;
@@ -113,7 +113,7 @@ final class CertificateCheck {
             findings.add(invalidCertificate(
                     "The peer certificate " + certificate.file()
                             + " lacks the extended key usage serverAuth, so the other members would reject it.",
-                    RENEW_REMEDY));
+                    RENEW_REMEDY).concerningFiles(List.of(certificate.file())));
         }
         // With DNS discovery, the members verify the domain instead of the peer URL's host.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
@@ -124,7 +124,7 @@ final class CertificateCheck {
                 findings.add(invalidCertificate(
                         "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
                                 + " but not for the peer URL " + url + ".",
-                        "Reissue it with " + UrlHost.of(url) + " as a subject alternative name"));
+                        "Reissue it with " + UrlHost.of(url) + " as a subject alternative name").concerningFiles(List.of(certificate.file())).concerning(List.of("initial-advertise-peer-urls")));
             }
         }
     }
@@ -152,20 +152,20 @@ final class CertificateCheck {
                 findings.add(invalidCertificate(
                         "The certificate " + path.get() + " is only valid from "
                                 + info.get().notBefore() + " to " + info.get().notAfter() + ".",
-                        RENEW_REMEDY));
+                        RENEW_REMEDY).concerningFiles(List.of(path.get())));
             } else if (!trusted) {
                 findings.add(
                         invalidCertificate(
                                 "The certificate " + path.get() + " does not chain to a valid CA in "
                                         + authorities.get(0) + ".",
-                                "Restore a certificate from that CA. To change the CA, first add the new one to the CA files of all members and restart each member"));
+                                "Restore a certificate from that CA. To change the CA, first add the new one to the CA files of all members and restart each member").concerningFiles(List.of(path.get(), authorities.get(0))));
             }
             return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {
             findings.add(new PreflightFinding(
                     Kind.SETTINGS_REJECTED,
                     "Cannot load a TLS file: " + e.getMessage() + ".",
-                    "Correct the file or the setting that refers to it"));
+                    "Correct the file or the setting that refers to it").concerningFiles(e.files()));
             return Optional.empty();
         }
     }

@@ -70,7 +70,7 @@ final class DataCheck {
             return List.of(new PreflightFinding(
                     Kind.NO_DATABASE,
                     "Cannot read etcd's data: " + e + ".",
-                    "Check the disk and the owner of the data directory"));
+                    "Check the disk and the owner of the data directory").concerningFiles(List.of(nextStart.settings().walDirectory().value())));
         }
     }
 
@@ -136,7 +136,7 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "etcd would start with the data in " + configuredWal + ", but its current data is in "
                             + runningWal.get() + ".",
-                    movedDataRemedy(nextStart)));
+                    movedDataRemedy(nextStart)).concerningFiles(List.of(configuredWal, runningWal.get())));
         }
         List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
@@ -145,7 +145,7 @@ final class DataCheck {
             findings.add(new PreflightFinding(
                     nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
                     "The database file " + databaseFile + " does not exist.",
-                    CHECK_PATH_REMEDY));
+                    CHECK_PATH_REMEDY).concerningFiles(List.of(databaseFile)));
         }
         return findings;
     }
@@ -184,7 +184,7 @@ final class DataCheck {
                         new NextStep(
                                 "To mount it and check again",
                                 stop + "mount " + ShellWords.quote(mountPoint) + " && etcd-agentctl health"),
-                        volumes.forgetStep()));
+                        volumes.forgetStep())).concerningFiles(List.of(Path.of(mountPoint)));
     }
 
     /** A link is no inhibitor and says nothing about the data, but etcd follows it and then usually exits. */
@@ -194,7 +194,7 @@ final class DataCheck {
                 ? Optional.of(new PreflightFinding(
                         Kind.NO_DATABASE,
                         link + " is a symbolic link, through which etcd would test its write access.",
-                        "Find out who created the link, and delete it"))
+                        "Find out who created the link, and delete it").concerningFiles(List.of(link)))
                 : Optional.empty();
     }
 
@@ -307,14 +307,14 @@ final class DataCheck {
         String message = "There is no data in " + directory + ", so etcd could bootstrap an empty cluster.";
         if (runningWal.isPresent() && hasWal(runningWal.get())) {
             return new PreflightFinding(
-                    Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", movedDataRemedy(nextStart));
+                    Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", movedDataRemedy(nextStart)).concerningFiles(List.of(directory, runningWal.get()));
         }
         String checkPath = CHECK_PATH_REMEDY
                 + (nextStart.isComplete()
                         ? ""
                         : ". If the data was moved, run: "
                                 + nextStart.commands().start());
-        return new PreflightFinding(Kind.NO_DATA, message, checkPath);
+        return new PreflightFinding(Kind.NO_DATA, message, checkPath).concerningFiles(List.of(directory));
     }
 
     /**
@@ -331,7 +331,7 @@ final class DataCheck {
                     "The data in " + directory + " belongs to cluster "
                             + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "
                             + cluster.members().orElseThrow().clusterId().hex() + ".",
-                    "Check data-dir and the mounted disk"));
+                    "Check data-dir and the mounted disk").concerningFiles(List.of(directory)));
         }
         EtcdSettings settings = nextStart.settings();
         ConfiguredMember configured = new ConfiguredMember(
@@ -348,7 +348,7 @@ final class DataCheck {
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + owner.label() + ".",
-                        "Check data-dir and the mounted disk"))
+                        "Check data-dir and the mounted disk").concerningFiles(List.of(directory)))
                 : List.of();
     }
 

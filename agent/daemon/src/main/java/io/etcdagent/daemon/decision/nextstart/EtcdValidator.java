@@ -302,6 +302,6 @@ final class EtcdValidator {
                 Kind.SETTINGS_REJECTED,
                 "etcd's configuration is invalid: " + Redaction.redactOutput(reason, nextStart.settings())
                         + (reason.endsWith(".") ? "" : "."),
-                "Correct it in " + location));
+                "Correct it in " + location).concerning(nextStart.settings().findMentioned(Redaction.redactOutput(reason, nextStart.settings()))));
     }
 }

@@ -245,7 +245,7 @@ public final class HostPreflight implements Preflight {
                             ? new PreflightFinding(
                                     Kind.SETTINGS_REJECTED,
                                     error.message() + ".",
-                                    Objects.requireNonNullElse(error.remedy(), remedy))
+                                    Objects.requireNonNullElse(error.remedy(), remedy)).concerningFiles(error.files())
                             : notChecked(error.message()));
         }
         Optional<Path> hiddenFile =
@@ -264,7 +264,7 @@ public final class HostPreflight implements Preflight {
                         + ". They are not checked before a restart, and this member's data cannot be replaced.",
                 hiddenFile
                         .map(file -> "The agent's sandbox hides " + file + ". Move it to /etc, and update the unit")
-                        .orElse(Objects.requireNonNullElse(problem.remedy(), "Correct the file")));
+                        .orElse(Objects.requireNonNullElse(problem.remedy(), "Correct the file"))).concerningFiles(problem.files());
     }
 
     /** etcd cannot validate the flags of a pod, because its binary is in the image. */
@@ -285,7 +285,7 @@ public final class HostPreflight implements Preflight {
         return Stream.concat(
                         nextStart.errors().stream()
                                 .map(error -> new PreflightFinding(
-                                        Kind.SETTINGS_REJECTED, error.message() + ".", List.of(fix))),
+                                        Kind.SETTINGS_REJECTED, error.message() + ".", List.of(fix)).concerningFiles(error.files())),
                         copies)
                 .toList();
     }
@@ -325,7 +325,7 @@ public final class HostPreflight implements Preflight {
             return List.of(new PreflightFinding(
                     Kind.PEER_URL_MISMATCH,
                     change.describe(),
-                    List.of(NextStep.manual("If the setting is wrong, revert it"), Steps.SHOW_PEER_URL_UPDATE)));
+                    List.of(NextStep.manual("If the setting is wrong, revert it"), Steps.SHOW_PEER_URL_UPDATE)).concerning(List.of("initial-advertise-peer-urls")));
         }
         List<URI> listedUrls = member.get().peerUrls();
         // Only a change is reported, because NAT or a proxy may explain an existing mismatch.
@@ -336,7 +336,7 @@ public final class HostPreflight implements Preflight {
                     Kind.PEER_URL_MISMATCH,
                     "etcd would no longer listen on its peer URL " + joinUrls(listedUrls) + " ("
                             + nextStart.settings().urls("listen-peer-urls").source() + ").",
-                    "Revert the setting"));
+                    "Revert the setting").concerning(List.of("listen-peer-urls")));
         }
         return List.of();
     }
@@ -366,12 +366,11 @@ public final class HostPreflight implements Preflight {
     private static List<PreflightFinding> checkOverruns(EtcdSettings settings) {
         return settings.names().stream()
                 .filter(name -> EtcdSettings.isPath(name) && EtcdSettings.isPrintable(name))
-                .flatMap(name -> settings.get(name).stream())
-                .filter(setting -> Redaction.hadOverrun(setting.value()))
-                .map(setting -> new PreflightFinding(
+                .filter(name -> settings.isSet(name) && Redaction.hadOverrun(settings.get(name).orElseThrow().value()))
+                .map(name -> new PreflightFinding(
                         Kind.SETTINGS_REJECTED,
-                        "The value of " + setting.source() + " includes the text that follows it.",
-                        "Add its closing quote"))
+                        "The value of " + settings.get(name).orElseThrow().source() + " includes the text that follows it.",
+                        "Add its closing quote").concerning(List.of(name)))
                 .toList();
     }
 
@@ -457,7 +456,7 @@ public final class HostPreflight implements Preflight {
                                     ? new PreflightFinding(
                                             Kind.HOST_COMMAND_REJECTED,
                                             "With ETCD_AGENT_ETCD_COMMAND: " + finding.message(),
-                                            finding.nextSteps())
+                                            finding.nextSteps()).concerning(finding.settings())
                                     : finding);
                 }
             }

@@ -1,7 +1,9 @@
 package io.etcdagent.daemon.decision.nextstart;
 
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.protocol.NextStep;
+import java.nio.file.Path;
 import java.util.List;
 
 /**
@@ -9,11 +11,18 @@ import java.util.List;
  *
  * @param message a sentence that states the problem and its consequence
  * @param nextSteps how to fix it
+ * @param settings the settings that it concerns, by flag name
+ * @param files the files and directories that it concerns
  */
-public record PreflightFinding(Kind kind, String message, List<NextStep> nextSteps) {
+public record PreflightFinding(
+        Kind kind, String message, List<NextStep> nextSteps, List<String> settings, List<Path> files) {
 
     public PreflightFinding {
         message = Redaction.redactUrls(message);
+    }
+
+    public PreflightFinding(Kind kind, String message, List<NextStep> nextSteps) {
+        this(kind, message, nextSteps, List.of(), List.of());
     }
 
     /** Creates a finding that must be fixed manually. The remedy has no final period. */
@@ -75,6 +84,32 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
         Kind(Severity severity) {
             this.severity = severity;
         }
+    }
+
+    public PreflightFinding concerning(List<String> flags) {
+        return new PreflightFinding(kind, message, nextSteps, flags, files);
+    }
+
+    public PreflightFinding concerningFiles(List<Path> paths) {
+        return new PreflightFinding(kind, message, nextSteps, settings, paths);
+    }
+
+    /** Returns the flag names of the explicit settings that it concerns, directly or through their paths. */
+    public List<String> findConcerned(EtcdSettings configured) {
+        return configured.names().stream()
+                .filter(configured::isSet)
+                .filter(name -> settings.contains(name) || concernsPathOf(name, configured))
+                .sorted()
+                .toList();
+    }
+
+    private boolean concernsPathOf(String name, EtcdSettings configured) {
+        return EtcdSettings.isPath(name)
+                && files.stream()
+                        .anyMatch(file -> configured
+                                .path(name)
+                                .filter(path -> file.startsWith(path.value()))
+                                .isPresent());
     }
 
     public Severity severity() {

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.client.CertificateInfo;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import java.net.URI;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,9 +26,14 @@ public final class ConfigWarnings {
      * @param blocking whether it prevents the agent from connecting to its member
      * @param message the problem and its consequence
      * @param remedy how to fix it; null if there is no specific advice
+     * @param files the files that etcd or the agent cannot use
      */
     public record ConfigProblem(
-            boolean blocking, String message, @Nullable String remedy) {
+            boolean blocking, String message, @Nullable String remedy, List<Path> files) {
+
+        public ConfigProblem(boolean blocking, String message, @Nullable String remedy) {
+            this(blocking, message, remedy, List.of());
+        }
 
         public static ConfigProblem blocking(String message) {
             return new ConfigProblem(true, message, null);
@@ -42,7 +48,11 @@ public final class ConfigWarnings {
         }
 
         ConfigProblem asWarning() {
-            return new ConfigProblem(false, message, remedy);
+            return new ConfigProblem(false, message, remedy, files);
+        }
+
+        ConfigProblem about(Path file) {
+            return new ConfigProblem(blocking, message, remedy, List.of(file));
         }
 
         /** Returns the problem and its remedy on one line. */

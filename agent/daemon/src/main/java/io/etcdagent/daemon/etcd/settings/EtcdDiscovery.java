@@ -275,9 +275,9 @@ public final class EtcdDiscovery {
         String prefix = "Cannot read the settings of " + owner + " from " + file + ": ";
         if (e instanceof AccessDeniedException) {
             ReadAccess.Denial denial = ReadAccess.explainDenial(file);
-            return ConfigProblem.blocking(prefix + denial.reason(), denial.remedy());
+            return ConfigProblem.blocking(prefix + denial.reason(), denial.remedy()).about(file);
         }
-        return ConfigProblem.blocking(prefix + (e instanceof NoSuchFileException ? "no such file" : e.getMessage()));
+        return ConfigProblem.blocking(prefix + (e instanceof NoSuchFileException ? "no such file" : e.getMessage())).about(file);
     }
 
     /** Returns the command and environment of the running process if it is visible. */

@@ -230,7 +230,7 @@ public final class EtcdSettings {
     }
 
     /**
-     * Returns the settings that an error is about, by flag name: those that it names, or else those whose path or URL
+     * Returns the settings that etcd's error is about, by flag name: those that it names, or else those whose path or URL
      * it contains.
      */
     public List<String> findMentioned(String error) {

@@ -77,7 +77,7 @@ final class PodDiscovery {
                     Optional.of("root"),
                     reading.failure().stream()
                             .map(e -> ConfigProblem.warning(
-                                    describe(e), "The agent uses the settings with which the member last worked"))
+                                    describe(e), "The agent uses the settings with which the member last worked").about(file))
                             .toList());
         } catch (IOException e) {
             return DiscoveryResult.unknown(List.of(ConfigProblem.warning(describe(e), MANUAL_SETTINGS)));
@@ -99,12 +99,12 @@ final class PodDiscovery {
         PodManifest manifest = reading.manifest();
         EtcdSettings settings = manifest.settingsOf(manifest.command());
         // Without its manifest, a pod is merely stopped.
-        Stream<String> failure = reading.failure().stream()
+        Stream<ConfigProblem> failure = reading.failure().stream()
                 .filter(e -> !(e instanceof NoSuchFileException || e instanceof UnusualManifestException))
-                .map(this::describe);
-        Stream<String> hiddenPaths = manifest.findPathsOutsideVolumes().stream()
-                .map(path -> path.value() + " (" + path.source()
-                        + ") is in none of the pod's hostPath volumes, so etcd does not use that path of the host");
+                .map(e -> ConfigProblem.blocking(describe(e)).about(file));
+        Stream<ConfigProblem> hiddenPaths = manifest.findPathsOutsideVolumes().stream()
+                .map(path -> ConfigProblem.blocking(path.value() + " (" + path.source()
+                        + ") is in none of the pod's hostPath volumes, so etcd does not use that path of the host").about(path.value()));
         return toNextStart(
                 manifest,
                 new NextStart.Pod(
@@ -115,7 +115,7 @@ final class PodDiscovery {
                         PodManifest.findCopies(file)),
                 readRunningCommand(manifest)
                         .map(running -> manifest.settingsOf(running).withSources(settings)),
-                Stream.concat(failure, hiddenPaths).map(ConfigProblem::blocking).toList());
+                Stream.concat(failure, hiddenPaths).toList());
     }
 
     static NextStart toNextStart(
