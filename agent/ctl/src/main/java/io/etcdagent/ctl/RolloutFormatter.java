@@ -25,6 +25,7 @@ import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.ShellWords;
 import java.math.BigDecimal;
 import java.time.Instant;
+import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -62,7 +63,7 @@ final class RolloutFormatter {
         Notice notice = Objects.requireNonNullElse(
                 rollout.notice(),
                 Notice.of(formatTitle(rollout) + ": " + rollout.state().wireName()));
-        boolean failuresExplained = isPausedByExplainedFailures(rollout, notice);
+        boolean failuresExplained = isPausedByExplainedFailures(rollout);
         String headline = failuresExplained ? formatTitle(rollout) + " was paused automatically." : notice.summary();
         Notice summary = new Notice(headline, notice.details(), List.of());
         // The summary of a successful rollout already includes the counts.
@@ -72,14 +73,27 @@ final class RolloutFormatter {
         return NoticeLayout.format(summary, color(rollout.state()));
     }
 
-    /** Returns whether the rollout was paused by member failures that are all listed in the notice details. */
-    private static boolean isPausedByExplainedFailures(RolloutView rollout, Notice notice) {
-        String details = String.join(" ", notice.details());
-        return rollout.state() == RolloutState.PAUSED
+    /** Returns whether the rollout was paused by failed operations, whose results in its notice name the members. */
+    private static boolean isPausedByExplainedFailures(RolloutView rollout) {
+        RolloutPause pause = rollout.pause();
+        List<RolloutMemberView> failed = rollout.membersInState(RolloutMemberState.FAILED);
+        return pause != null
                 && hasFailureDetails(rollout)
-                && notice.summary().endsWith(" failed.")
-                && rollout.membersInState(RolloutMemberState.FAILED).stream()
-                        .allMatch(member -> details.contains(formatMemberName(member)));
+                && !failed.isEmpty()
+                && failed.stream().allMatch(member -> hasRunBefore(member, pause));
+    }
+
+    /** Returns whether the member's operation got past its gates, and had ended when the rollout was paused. */
+    private static boolean hasRunBefore(RolloutMemberView member, RolloutPause pause) {
+        String endedAt = member.endedAt();
+        if (endedAt == null || member.phase() == Phase.QUEUE || member.phase() == Phase.CHECK) {
+            return false;
+        }
+        try {
+            return !Instant.parse(endedAt).isAfter(Instant.parse(pause.since()));
+        } catch (DateTimeParseException e) {
+            return false;
+        }
     }
 
     /**

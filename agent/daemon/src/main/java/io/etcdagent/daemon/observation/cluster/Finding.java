@@ -11,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -90,6 +91,14 @@ public record Finding(
 
     public Finding withClues(Clues newClues) {
         return new Finding(symptom, member, peers, detail, action, source, newClues);
+    }
+
+    /** What a finding states. It is equal for the findings of several agents about the same thing. */
+    record Fact(Symptom symptom, DiagnosisId id, MemberId member, Set<MemberId> peers, long number) {}
+
+    Fact fact() {
+        MemberId subject = symptom.isIndependentOfObserver() ? MemberId.NONE : member;
+        return new Fact(symptom, id(), subject, Set.copyOf(peers), detail.number());
     }
 
     /** Returns whether it is about connections to a client port. */

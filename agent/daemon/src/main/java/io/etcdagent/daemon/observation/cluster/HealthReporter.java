@@ -101,7 +101,7 @@ public final class HealthReporter {
         }
         // A finding of this host that is also one of its checks is reported as that check.
         view.findings().stream()
-                .filter(finding -> finding.symptom() != Symptom.CHANGED)
+                .filter(finding -> finding.symptom() != Symptom.CHANGED && !explainsOutage(finding, view))
                 .filter(finding -> finding.isWarning(view)
                         && (finding.isReported() || !finding.symptom().isCheck()))
                 .forEach(finding -> all.add(Reason.warning(ReasonKind.FINDING, finding.describeWithSource(view))
@@ -110,10 +110,8 @@ public final class HealthReporter {
                         // Without its quotation, it adds nothing to a problem.
                         .consequenceIf(
                                 hasProblem && finding.isReported() && finding.symptom() == Symptom.REPEATED_WARNING)));
-        Map<String, Reason> distinct = new LinkedHashMap<>();
-        all.forEach(reason -> distinct.putIfAbsent(reason.message(), reason));
         return new HealthReport(cluster, members(view), nodeHealth, null, null)
-                .withReasons(List.copyOf(distinct.values()));
+                .withReasons(all.stream().distinct().toList());
     }
 
     /** A change follows the headline, but affects no verdict. Only its own host has the values. */
@@ -311,14 +309,14 @@ public final class HealthReporter {
 
     /** Describes the selected findings. Several agents may have made the same one. */
     private static List<Reason> describe(ClusterView view, AdditionalReasons additional, Predicate<Finding> selection) {
-        Map<String, Reason> reasons = new LinkedHashMap<>();
+        Map<Finding.Fact, Reason> reasons = new LinkedHashMap<>();
         for (Finding finding : view.findings()) {
             if (selection.test(finding)) {
                 boolean diagnosed = finding.symptom() == Symptom.DOWN
                         && !finding.isReported()
                         && additional.diagnosis().isPresent();
                 reasons.putIfAbsent(
-                        finding.describe(view),
+                        finding.fact(),
                         Reason.problem(ReasonKind.FINDING, finding.describeWithSource(view))
                                 .about(suspects(finding, view))
                                 .consequenceIf(diagnosed || followsFromOwnAddress(finding, view)));

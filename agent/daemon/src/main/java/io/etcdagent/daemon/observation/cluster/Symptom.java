@@ -202,6 +202,15 @@ public enum Symptom implements WireEnum {
         };
     }
 
+    /** Returns whether it makes no difference on which member's host it was found. */
+    boolean isIndependentOfObserver() {
+        return switch (this) {
+            case CERTIFICATE_UNUSABLE, CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, NOT_TLS, NOT_A_PEER_PORT, ELECTIONS ->
+                true;
+            default -> false;
+        };
+    }
+
     DiagnosisId diagnosis() {
         return diagnosis;
     }
