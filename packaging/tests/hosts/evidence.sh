@@ -114,7 +114,7 @@ scenario_evidence_silent_divergence() {
         names_cause host2 'The data of host3 differs from that of host1, host2' && alerts_fire EtcdMemberDiverged &&
         assert exits_with 3 ctl host2 restart --dry-run && names_cause host3 'The data of host3 differs' &&
         assert exits_with 1 ctl host3 backup now && assert output_contains differs &&
-        assert run_printed host3 'etcd-agentctl snapshot' && assert on_host host3 sh -c 'rm suspect-*.db' || return 1
+        assert run_printed host3 'etcd-agentctl snapshot' && assert on_host host3 rm member.db || return 1
     consent=host3 follow_advice host2 health && assert await_idle_cluster && assert hashes_are_equal &&
         assert [ "$(etcdctl_with_long_timeout host3 get --prefix --keys-only /skipped/ | grep -c skipped)" = 40 ] && collect_report
 }

@@ -912,6 +912,36 @@ components:
         command: { type: string, description: A complete shell command line. Absent if the purpose describes a manual action. }
         target: { $ref: "#/components/schemas/Target", description: Where to run the command. Absent for the host of this agent. }
         condition: { $ref: "#/components/schemas/Condition", description: Absent if the step always applies. }
+        place:
+          description: |
+            Where to run the command, more exactly than the target. Absent if the actions are.
+            - here: the host of this agent.
+            - named, other-hosts, healthy-host, new-host: see Scope.
+            - every-host: each host of the cluster, one after the other. The target has a placeholder.
+            - operator-chooses: a host that only the purpose describes. The target has a placeholder.
+            - whole-cluster: all hosts in one `--host` if the caller has a list, and otherwise the target.
+            - host-list: all hosts in one `--host`, and nothing else. The target has a placeholder.
+          type: string
+        actions:
+          description: The parts of the command, each of which runs only if the previous one has succeeded. Absent before 0.4.0.
+          type: array
+          items: { $ref: "#/components/schemas/ActionView" }
+
+    ActionView:
+      description: One command of a step, as a value.
+      type: object
+      required: [type, name, arguments]
+      properties:
+        type:
+          description: What is run. Only `ctl`, a request of etcd-agentctl to an agent, also works from another machine.
+          type: string
+          examples: [ctl, agent, etcd, etcdctl, database, shell]
+        name: { type: string, description: Which action of that type it is. May be empty., examples: [recover, cause, stop] }
+        arguments:
+          description: For `ctl`, the subcommand and its arguments, unquoted.
+          type: array
+          items: { type: string }
+        request: { $ref: "#/components/schemas/OperationRequest", description: What an action that starts an operation sends. }
 
     Target:
       description: The hosts on which to run a command.
@@ -1149,7 +1179,11 @@ components:
         threshold: { type: number, format: double, description: The warning threshold. Absent if any occurrence is a warning. }
         unit: { type: string, examples: [percent, seconds, count] }
         rationale: { type: string, description: The rationale for the default threshold. }
-        remedy: { type: string, description: "The suggested action, if any." }
+        remedy: { type: string, description: "The steps as one line, if there are any." }
+        next:
+          description: What to do about the result. Absent before 0.4.0.
+          type: array
+          items: { $ref: "#/components/schemas/NextStep" }
 
     ClusterHealth:
       description: The health of the cluster as last observed by this agent.

@@ -3,6 +3,7 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,6 +49,22 @@ public record HealthReport(
                 coordinationWarning,
                 checks,
                 next);
+    }
+
+    public HealthReport withSteps(List<CheckView> newChecks, List<NextStep> steps) {
+        return new HealthReport(
+                verdict,
+                cluster,
+                members,
+                node,
+                reasons,
+                findings,
+                operation,
+                disruption,
+                rollout,
+                coordinationWarning,
+                newChecks,
+                steps);
     }
 
     /** Creates a report whose overall verdict is derived from the cluster and node verdicts. */
@@ -227,7 +244,8 @@ public record HealthReport(
      * @param threshold the warning threshold, or null if any occurrence is a warning
      * @param unit the unit of value and threshold: {@code percent}, {@code seconds} or {@code count}
      * @param rationale the rationale for the default threshold
-     * @param remedy the suggested action, if any
+     * @param remedy the steps as one line, or null if there are none
+     * @param next what to do about the result. Null for an agent before 0.4.0
      */
     @Json
     public record CheckView(
@@ -238,10 +256,44 @@ public record HealthReport(
             @Nullable Double threshold,
             String unit,
             String rationale,
-            @Nullable String remedy) {
+            @Nullable String remedy,
+            @Nullable List<NextStep> next) {
 
         /** The ID of the check of etcd's next start. */
         public static final String PREFLIGHT = "preflight";
+
+        /** Creates a result whose remedy is the text of its steps. */
+        public CheckView(
+                String id,
+                CheckState state,
+                String message,
+                @Nullable Double value,
+                @Nullable Double threshold,
+                String unit,
+                String rationale,
+                List<NextStep> next) {
+            this(
+                    id,
+                    state,
+                    message,
+                    value,
+                    threshold,
+                    unit,
+                    rationale,
+                    next.isEmpty() ? null : NextStep.join(next),
+                    next);
+        }
+
+        /** Returns the steps. The remedy of an older agent is one manual step. */
+        public List<NextStep> steps() {
+            return next != null
+                    ? next
+                    : Stream.ofNullable(remedy).map(NextStep::manual).toList();
+        }
+
+        public CheckView with(String newMessage, List<NextStep> steps) {
+            return new CheckView(id, state, newMessage, value, threshold, unit, rationale, steps);
+        }
     }
 
     /** The severity of a check result. */

@@ -1,6 +1,8 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Show;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -68,9 +70,10 @@ public record LockView(
         /** Returns the step that ends a stop or a reboot lock. Other disruptions end automatically. */
         public List<NextStep> releaseSteps() {
             return switch (kind) {
-                case STOP, GUARD -> List.of(new NextStep("To end the maintenance", "etcd-agentctl start").on(host));
+                case STOP, GUARD ->
+                    List.of(NextStep.forUnit(Place.named(host), "To end the maintenance", Operate.START));
                 case REBOOT_LOCK ->
-                    List.of(new NextStep("To release the lock without a reboot", "etcd-agentctl start").on(host));
+                    List.of(NextStep.forUnit(Place.named(host), "To release the lock without a reboot", Operate.START));
                 default -> List.of();
             };
         }
@@ -78,12 +81,11 @@ public record LockView(
         private List<NextStep> removalSteps() {
             List<NextStep> steps = new ArrayList<>(releaseSteps());
             if (steps.isEmpty()) {
-                steps.add(new NextStep(
-                                "The record is removed once the member is healthy. To check", "etcd-agentctl health")
+                steps.add(NextStep.here("The record is removed once the member is healthy. To check", Show.CAUSE)
                         .on(host));
             }
             steps.add(UnlockRequest.step(operation, host));
-            steps.add(UnlockRequest.forceStep(operation, host));
+            steps.add(NextStep.fixed(UnlockRequest.forceStep(operation, host)));
             return steps;
         }
     }

@@ -6,26 +6,48 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An action for the operator to take next. Scripts can execute a step without parsing its {@code purpose}.
+ * A {@link Step} as it is sent and printed, with its command line. Scripts can execute a step without parsing its
+ * {@code purpose}.
  *
  * @param purpose the goal of the step, without final punctuation, such as "To find the cause". May be empty if there
  *     is a target
  * @param command a complete shell command line, or null if the purpose describes a manual action
  * @param target where to run the command, or null for the agent's own host
  * @param condition what the operator must confirm first, or null if the step always applies
+ * @param place the wire name of a {@link Place.Kind}, which is more exact than the target. Null if {@code actions} is
+ * @param actions the command as values. Null for an agent before 0.4.0, in etcd's keys, and if the command is already
+ *     complete for the caller's machine
  */
 @Json
 public record NextStep(
         String purpose,
         @Nullable String command,
         @Nullable Target target,
-        @Nullable Condition condition) {
+        @Nullable Condition condition,
+        @Nullable String place,
+        @Nullable List<ActionView> actions) {
 
     private static final Pattern UNSAFE_NAME_CHARACTER = Pattern.compile("[^\\p{L}\\p{N}._:\\[\\]-]");
 
-    /** Creates an unconditional step for the local host. */
-    public NextStep(String purpose, String command) {
-        this(purpose, command, null, null);
+    /**
+     * An {@link Action} as it is sent.
+     *
+     * @param type what is run, such as {@link #CTL}. Later versions may add types
+     * @param name which action of that type it is, or empty
+     * @param arguments for {@link #CTL}, the subcommand and its arguments, unquoted
+     * @param request what an action that starts an operation sends to the agent
+     */
+    @Json
+    public record ActionView(
+            String type,
+            String name,
+            List<String> arguments,
+            @Nullable OperationRequest request) {
+        public static final String CTL = "ctl";
+        public static final String AGENT = "agent";
+        public static final String ETCD = "etcd";
+        public static final String ETCDCTL = "etcdctl";
+        public static final String SHELL = "shell";
     }
 
     /**
@@ -63,17 +85,29 @@ public record NextStep(
     @Json
     public record Target(Scope scope, List<String> names) {
 
-        private String describe() {
-            List<String> hosts = names.stream().map(NextStep::sanitizeName).toList();
-            int last = hosts.size() - 1;
+        /**
+         * Returns the target for a client that knows no places. Those of 0.3.0 reject a new scope, and take a missing
+         * target for the agent's host, so a place that has no scope gets a name that matches no host.
+         */
+        private static @Nullable Target of(Place place) {
+            return switch (place.kind()) {
+                case HERE, NAMED, WHOLE_CLUSTER ->
+                    place.hosts().isEmpty() ? null : new Target(Scope.NAMED, place.hosts());
+                case OTHER_HOSTS -> new Target(Scope.OTHER_HOSTS, List.of());
+                case HEALTHY_HOST -> new Target(Scope.HEALTHY_HOST, List.of());
+                case NEW_HOST -> new Target(Scope.NEW_HOST, List.of());
+                case EVERY_HOST -> new Target(Scope.NAMED, List.of("EACH_HOST"));
+                case OPERATOR_CHOOSES -> new Target(Scope.NAMED, List.of("ITS_HOST"));
+                case HOST_LIST -> new Target(Scope.NAMED, List.of("YOUR_WORKSTATION"));
+            };
+        }
+
+        private Place toPlace() {
             return switch (scope) {
-                case NAMED ->
-                    last < 1
-                            ? String.join("", hosts)
-                            : String.join(", ", hosts.subList(0, last)) + " and " + hosts.get(last);
-                case OTHER_HOSTS -> "each of the other hosts";
-                case HEALTHY_HOST -> "any host with a healthy member";
-                case NEW_HOST -> "the new host";
+                case NAMED -> Place.named(names);
+                case OTHER_HOSTS -> Place.OTHER_HOSTS;
+                case HEALTHY_HOST -> Place.HEALTHY_HOST;
+                case NEW_HOST -> Place.NEW_HOST;
             };
         }
     }
@@ -86,9 +120,50 @@ public record NextStep(
         return UNSAFE_NAME_CHARACTER.matcher(name).replaceAll("?");
     }
 
-    /** Returns a step with an empty purpose. The caller must add a target. */
-    public static NextStep run(String command) {
-        return new NextStep("", command);
+    /**
+     * Returns a step with the command lines of its actions. In the daemon, only a {@code Spelling} may call this.
+     *
+     * @param lines joined so that each runs only if the previous one has succeeded
+     */
+    public static NextStep spelled(Step step, List<String> lines) {
+        return new NextStep(
+                step.purpose(),
+                lines.isEmpty() ? null : String.join(" && ", lines),
+                Target.of(step.place()),
+                step.condition(),
+                step.place().kind().wireName(),
+                step.actions().stream().map(Action::toView).toList());
+    }
+
+    /** Returns a step for the agent's own host that is spelled alike on all platforms. */
+    public static NextStep here(String purpose, Action.Portable... actions) {
+        return at(Place.HERE, purpose, actions);
+    }
+
+    /** Returns a step that is spelled alike on all platforms. */
+    public static NextStep at(Place place, String purpose, Action.Portable... actions) {
+        return forUnit(place, purpose, actions);
+    }
+
+    /**
+     * Returns a step for a host on which systemd is known to run etcd. The daemon asks its {@code Spelling} instead.
+     */
+    public static NextStep forUnit(Place place, String purpose, Action.Fixed... actions) {
+        return fixed(Step.at(place, purpose, actions));
+    }
+
+    /** Spells a step whose actions are all {@link Action.Fixed}. */
+    static NextStep fixed(Step step) {
+        return spelled(
+                step,
+                step.actions().stream()
+                        .map(action -> ((Action.Fixed) action).line())
+                        .toList());
+    }
+
+    /** Returns a step of a client, whose command is complete for the caller's machine. */
+    public static NextStep forCaller(String purpose, String command) {
+        return new NextStep(purpose, command, null, null, null, null);
     }
 
     /** Returns the step that remains after a rebuild whose restore tool cannot bump the revision. */
@@ -99,12 +174,12 @@ public record NextStep(
 
     /** Returns a step that has no command. */
     public static NextStep manual(String action) {
-        return new NextStep(action, null, null, null);
+        return here(action);
     }
 
     /** Returns the step that shows the diagnosis of the local member, and its next step. */
     public static NextStep findCause() {
-        return new NextStep("To find the cause", "etcd-agentctl health");
+        return here(Step.FIND_CAUSE.purpose(), Action.Show.CAUSE);
     }
 
     /** Returns a copy to be run on the given host. */
@@ -114,18 +189,55 @@ public record NextStep(
 
     /** Returns a copy to be run on each of the given hosts, or on all other hosts if the list is empty. */
     public NextStep on(List<String> hosts) {
-        return hosts.isEmpty()
-                ? on(Scope.OTHER_HOSTS)
-                : new NextStep(purpose, command, new Target(Scope.NAMED, List.copyOf(hosts)), condition);
+        return on(Place.named(hosts));
     }
 
-    /** Returns a copy to be run on the hosts that have the given role. */
-    public NextStep on(Scope scope) {
-        return new NextStep(purpose, command, new Target(scope, List.of()), condition);
+    public NextStep on(Place newPlace) {
+        String kind = actions == null ? null : newPlace.kind().wireName();
+        return new NextStep(purpose, command, Target.of(newPlace), condition, kind, actions);
     }
 
-    public NextStep onlyIf(Condition precondition) {
-        return new NextStep(purpose, command, target, precondition);
+    /** Returns a copy for a reader elsewhere, given the hosts whose agents have suggested the step. */
+    public NextStep suggestedOn(List<String> hosts) {
+        return target == null ? on(hosts) : this;
+    }
+
+    /** Returns the place. If the step has none that this version knows, it follows from the target. */
+    public Place where() {
+        Place fromTarget = target == null ? Place.HERE : target.toPlace();
+        return WireEnum.find(Place.Kind.values(), String.valueOf(place))
+                .map(kind -> new Place(
+                        kind,
+                        kind == Place.Kind.NAMED || kind == Place.Kind.WHOLE_CLUSTER ? fromTarget.hosts() : List.of()))
+                .orElse(fromTarget);
+    }
+
+    /** Returns whether the step consists of exactly this action. */
+    public boolean is(Action action) {
+        return List.of(action.toView()).equals(actions);
+    }
+
+    /** Returns whether the step has no command. */
+    public boolean isManual() {
+        return command == null;
+    }
+
+    /** Returns a copy for etcd's keys, in which an agent of 0.3.0 rejects the place and the actions. */
+    public NextStep toStored() {
+        return new NextStep(purpose, command, target, condition, null, null);
+    }
+
+    /** Returns a copy with a command that is complete for the caller's machine. */
+    public NextStep withCallerCommand(String line) {
+        return forCaller(purpose.isEmpty() ? "Run" : purpose, line).onlyIf(condition);
+    }
+
+    public NextStep withPrefix(String prefix) {
+        return withPurpose(prefix + purpose);
+    }
+
+    public NextStep onlyIf(@Nullable Condition precondition) {
+        return new NextStep(purpose, command, target, precondition, place, actions);
     }
 
     /** Returns a copy that is marked as optional or conditional. See {@link Condition#OTHER}. */
@@ -134,7 +246,7 @@ public record NextStep(
     }
 
     public NextStep withPurpose(String newPurpose) {
-        return new NextStep(newPurpose, command, target, condition);
+        return new NextStep(newPurpose, command, target, condition, place, actions);
     }
 
     /** Returns the step as one line, such as {@code To find the cause, run on etcd-2: etcd-agentctl health}. */
@@ -142,14 +254,14 @@ public record NextStep(
         if (command == null) {
             return purpose;
         }
-        if (target == null) {
+        String where = where().describe().orElse(null);
+        if (where == null) {
             return purpose + ": " + command;
         }
-        String where = target.describe();
         if (purpose.isEmpty()) {
             return "On " + where + ", run: " + command;
         }
-        return purpose + (purpose.endsWith("then run") ? " on " : ", run on ") + where + ": " + command;
+        return purpose + ", run on " + where + ": " + command;
     }
 
     /** Returns the steps as one line without a final period. */

@@ -42,10 +42,6 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         return notice;
     }
 
-    public Notice withNext(String purpose, String command) {
-        return withNext(new NextStep(purpose, command));
-    }
-
     public Notice withNext(List<NextStep> steps) {
         return new Notice(
                 summary, details, Stream.concat(next.stream(), steps.stream()).toList());
@@ -53,6 +49,12 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
 
     public Notice withNext(NextStep step) {
         return new Notice(summary, details, append(next, step));
+    }
+
+    /** Returns a copy for etcd's keys. See {@link NextStep#toStored}. */
+    public Notice toStored() {
+        return new Notice(
+                summary, details, next.stream().map(NextStep::toStored).toList());
     }
 
     /** Returns a notice with {@code outcome} as its summary and this notice's summary as its first detail. */

@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.protocol.Action.Call;
 
 /**
  * The body of {@code POST /v1/lock/unlock}, which removes the disruption record of an abandoned operation.
@@ -14,21 +15,18 @@ public record UnlockRequest(String operation, String reason, boolean force) {
 
     /** Returns the step that removes the operation's disruption record through the agent on the given host. */
     public static NextStep step(String operation, String host) {
-        return new NextStep("If the member is healthy but the record remains", command(operation) + " --reason TEXT")
-                .on(host);
+        return NextStep.at(
+                Place.named(host),
+                "If the member is healthy but the record remains",
+                Call.of(Call.Kind.UNLOCK, operation, "--reason", "TEXT"));
     }
 
     /** Returns the step that forcibly removes the record if the agent on the given host is permanently lost. */
-    public static NextStep forceStep(String operation, String host) {
-        return new NextStep(
+    public static Step forceStep(String operation, String host) {
+        return Step.here(
                         "If " + NextStep.sanitizeName(host)
                                 + " or its agent is permanently lost, or its disk was replaced during the operation",
-                        command(operation) + " --force --reason TEXT")
+                        Call.of(Call.Kind.UNLOCK, operation, "--force", "--reason", "TEXT"))
                 .onlyIf(NextStep.Condition.HOST_LOST);
-    }
-
-    /** Returns the unlock command. The operation ID is quoted because it was read from etcd. */
-    private static String command(String operation) {
-        return "etcd-agentctl unlock " + ShellWords.quote(operation);
     }
 }

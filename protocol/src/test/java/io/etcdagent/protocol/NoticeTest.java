@@ -25,7 +25,9 @@ class NoticeTest {
 
     @Test
     void text_partWithoutPeriod_isFollowedBySemicolon() {
-        Notice notice = Notice.of("Failed.").withDetail("Old data: /data/old").withNext("To retry", "retry");
+        Notice notice = Notice.of("Failed.")
+                .withDetail("Old data: /data/old")
+                .withNext(NextStep.forCaller("To retry", "retry"));
 
         assertEquals("Failed. Old data: /data/old; To retry: retry", notice.text());
     }
@@ -35,7 +37,7 @@ class NoticeTest {
     void text_hostName_cannotAddCommand(String host, String expected) {
         assertEquals(
                 "On " + expected + ", run: uptime",
-                NextStep.run("uptime").on(host).text());
-        assertTrue(UnlockRequest.forceStep("op-1", host).text().contains(expected));
+                NextStep.forCaller("", "uptime").on(host).text());
+        assertTrue(UnlockRequest.forceStep("op-1", host).purpose().contains(expected));
     }
 }

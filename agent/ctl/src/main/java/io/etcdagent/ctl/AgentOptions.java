@@ -184,7 +184,8 @@ final class AgentOptions {
                 throw new CommandException(
                         ExitCode.USAGE,
                         Notice.of("The private key " + key + " is world-readable.")
-                                .withNext("To protect it", "chmod o= " + ShellWords.quote(key.toString())));
+                                .withNext(NextStep.forCaller(
+                                        "To protect it", "chmod o= " + ShellWords.quote(key.toString()))));
             }
         } catch (IOException | UnsupportedOperationException ignored) {
             // The key was just read successfully, so the file system probably does not support POSIX permissions.

@@ -3,8 +3,10 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.client.AgentException;
@@ -32,10 +34,10 @@ class AlarmsCommand implements ClusterCommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-        return ctl.print(ctl.agent().alarms(), AlarmsCommand::format);
+        return ctl.print(ctl.agent().alarms(), view -> format(view, ctl.steps()));
     }
 
-    private static List<String> format(AlarmsView view) {
+    private static List<String> format(AlarmsView view, RemoteSteps steps) {
         if (view.alarms().isEmpty()) {
             return List.of("No active alarms.");
         }
@@ -48,6 +50,8 @@ class AlarmsCommand implements ClusterCommand {
             lines.add("  " + alarm.description());
             lines.add("  " + alarm.remedy());
         }
+        lines.addAll(
+                NoticeLayout.formatNextSteps(steps.apply(List.of(NextStep.here("To see what to do", Show.CAUSE)))));
         return lines;
     }
 

@@ -5,6 +5,8 @@ import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
@@ -37,7 +39,9 @@ import picocli.CommandLine.Mixin;
 class BackupCommand implements Subcommand {
 
     private static final long POLL_INTERVAL_MILLIS = 100;
-    private static final NextStep CREATE_BACKUP = new NextStep("To create a new backup", "etcd-agentctl backup now");
+    private static final NextStep SAVE_SNAPSHOT =
+            NextStep.here("To save the member's data to a file instead", Call.of(Call.Kind.SNAPSHOT, "member.db"));
+    private static final NextStep CREATE_BACKUP = NextStep.here("To create a new backup", Call.of(Call.Kind.BACK_UP));
 
     static CommandLine commandLine() {
         return new CommandLine(new BackupCommand())
@@ -189,7 +193,7 @@ class BackupCommand implements Subcommand {
                 (request.verify() ? "Verification " : "Backup ") + task.state().wireName() + ".";
         Notice notice = Notice.of(outcome)
                 .withDetail(task.message())
-                .withNext(request.verify() && !succeeded ? List.of(CREATE_BACKUP) : List.of());
+                .withNext(succeeded ? List.of() : List.of(request.verify() ? CREATE_BACKUP : SAVE_SNAPSHOT));
         ctl.print(task, result -> NoticeLayout.format(ctl.steps().apply(notice), succeeded ? Color.GREEN : Color.RED));
         return succeeded ? ExitCode.OK : ExitCode.FAILED;
     }
@@ -206,6 +210,6 @@ class BackupCommand implements Subcommand {
         return new CommandException(
                 ExitCode.FAILED,
                 Notice.of("Result unknown: the agent was restarted.")
-                        .withNext("To list the backups", "etcd-agentctl backup list"));
+                        .withNext(NextStep.here("To list the backups", Show.BACKUPS)));
     }
 }

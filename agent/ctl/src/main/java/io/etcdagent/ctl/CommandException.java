@@ -2,6 +2,7 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.client.AgentException;
 import java.nio.file.AccessDeniedException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -9,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Thrown to end a command with an exit code and a notice. The notice is not printed if the code is {@link ExitCode#OK}.
  */
-final class CommandException extends Exception {
+sealed class CommandException extends Exception {
 
     private static final long serialVersionUID = 1;
 
@@ -48,6 +49,28 @@ final class CommandException extends Exception {
                 Notice.of("Cannot read " + cause.getFile() + ": permission denied.")
                         .withDetail("Run this command as root or as the etcd user."),
                 cause);
+    }
+
+    /** The failure of one of several agents. It is reported like that of a single one, with the steps for its host. */
+    static final class AgentFailed extends CommandException {
+        private static final long serialVersionUID = 1;
+
+        private final transient AgentHost host;
+        private final AgentException failure;
+
+        AgentFailed(AgentHost host, AgentException failure) {
+            super(ExitCode.FAILED, Notice.of(String.valueOf(failure.getMessage())), failure);
+            this.host = host;
+            this.failure = failure;
+        }
+
+        AgentHost host() {
+            return host;
+        }
+
+        AgentException failure() {
+            return failure;
+        }
     }
 
     ExitCode exitCode() {

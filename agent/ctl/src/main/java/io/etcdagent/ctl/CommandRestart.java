@@ -2,16 +2,19 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -41,7 +44,7 @@ final class CommandRestart {
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
-    private final OperationRunner runner;
+
     private final OperationRequest restart;
     private final List<String> command;
     private final Interruption interruption;
@@ -58,18 +61,18 @@ final class CommandRestart {
     CommandRestart(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) {
         this.ctl = ctl;
         this.terminal = ctl.terminal();
-        this.runner = new OperationRunner(ctl);
+
         this.restart = restart;
         this.command = command;
         this.interruption = ctl.delayExit();
         this.remote = new RemoteRestart(ctl, restart, command);
     }
 
-    ExitCode run() throws AgentException, CommandException, IOException, InterruptedException {
+    ExitCode run() throws CommandException, IOException, InterruptedException {
         interruption.setListener(() -> terminal.printError("Interrupted. No further member will be stopped."));
         requireUsableHosts();
         Survey survey = Survey.of(ctl.hosts());
-        survey.requireAll(ctl);
+        survey.requireAll();
         requireOneCluster(survey);
         for (AgentHost host : ctl.hosts()) {
             if (host.ssh().isPresent() && !interruption.isRequested()) {
@@ -78,23 +81,28 @@ final class CommandRestart {
         }
         List<AgentHost> remaining = new ArrayList<>(ctl.hosts());
         while (!remaining.isEmpty()) {
-            ctl.select(remaining.get(0));
+            AgentHost host = remaining.get(0);
             ExitCode result = ExitCode.FAILED;
             try {
-                AgentHost host = chooseNext(remaining, survey);
-                ctl.select(host);
-                result = restart.dryRun() ? runner.run(restart) : restart(host, node(host, survey));
+                host = chooseNext(remaining, survey);
+                result = restart.dryRun() ? runner(host).run(restart) : restart(host, node(host, survey));
+            } catch (AgentException e) {
+                throw new CommandException.AgentFailed(host, e);
             } finally {
                 if (result != ExitCode.OK && ctl.hosts().size() > 1) {
-                    reportRemaining(ctl.host(), remaining);
+                    reportRemaining(host, remaining);
                 }
             }
             if (result != ExitCode.OK) {
                 return result;
             }
-            remaining.remove(ctl.host());
+            remaining.remove(host);
         }
         return ExitCode.OK;
+    }
+
+    private OperationRunner runner(AgentHost host) {
+        return new OperationRunner(ctl, host);
     }
 
     private void requireUsableHosts() throws CommandException {
@@ -103,8 +111,8 @@ final class CommandRestart {
             if (host.address().isPresent() && host.ssh().isEmpty()) {
                 Notice notice = Notice.of("A command cannot run on " + host.name() + " over TLS. Nothing was stopped.")
                         .withDetail("Use ssh:// in --host, or do your work between these steps, one host at a time.")
-                        .withNext("To stop the member", "etcd-agentctl stop")
-                        .withNext("To start it afterward", "etcd-agentctl start");
+                        .withNext(NextStep.forUnit(Place.HERE, "To stop the member", Operate.STOP))
+                        .withNext(NextStep.forUnit(Place.HERE, "To start it afterward", Operate.START));
                 throw new CommandException(ExitCode.USAGE, ctl.steps(host).apply(notice));
             }
             if (host.address().isEmpty() && !ctl.isExecutable(command.get(0))) {
@@ -148,9 +156,9 @@ final class CommandRestart {
         Notice notice = Notice.of(
                         "Ended at " + failed.name() + ", after " + (ctl.hosts().size() - remaining.size()) + " of "
                                 + ctl.hosts().size() + " hosts.")
-                .withNext(
+                .withNext(NextStep.forCaller(
                         "To continue once it is healthy",
-                        ctl.commandLine().withHosts(remaining).toString());
+                        ctl.commandLine().withHosts(remaining).toString()));
         NoticeLayout.format(notice, Color.RED).forEach(terminal::printError);
     }
 
@@ -162,23 +170,24 @@ final class CommandRestart {
             return ExitCode.FAILED;
         }
         if (stop.state() != OperationState.SUCCEEDED) {
-            runner.printResult(stop);
+            runner(host).printResult(stop);
             return ExitCode.of(stop.state());
         }
 
-        ExitCode result = host.ssh().isPresent() ? remote.run(host, interruption) : runCommandAndStart(node);
+        ExitCode result = host.ssh().isPresent() ? remote.run(host, interruption) : runCommandAndStart(host, node);
         patienceEnd = System.nanoTime() + GATE_TIMEOUT.toNanos();
         return result;
     }
 
-    private ExitCode runCommandAndStart(NodeHealth node) throws AgentException, CommandException, InterruptedException {
+    private ExitCode runCommandAndStart(AgentHost host, NodeHealth node)
+            throws AgentException, CommandException, InterruptedException {
         Optional<String> failure =
                 interruption.isRequested() ? Optional.of("The command was not run.") : runCommand(node);
         interruption.setListener(() -> terminal.printError("Exiting once etcd has been started."));
-        boolean startedEarly = isEtcdRunning();
-        OperationView start = start(node);
+        boolean startedEarly = isEtcdRunning(host);
+        OperationView start = start(host, node);
         interruption.setListener(() -> {});
-        runner.printResult(start);
+        runner(host).printResult(start);
         failure.ifPresent(message -> terminal.printError(Color.RED.apply(message)));
         if (start.state() != OperationState.SUCCEEDED || failure.isPresent()) {
             return ExitCode.FAILED;
@@ -188,12 +197,12 @@ final class CommandRestart {
         }
         terminal.printError(
                 "Warning: etcd was started while the command ran, by the command or by a service that needs etcd.");
-        return isRestartPending() ? restartAgain(node) : ExitCode.OK;
+        return isRestartPending(host) ? restartAgain(host, node) : ExitCode.OK;
     }
 
-    private boolean isEtcdRunning() throws CommandException {
+    private boolean isEtcdRunning(AgentHost host) {
         try {
-            return ctl.host().checkHealth().node().unit().mainPid() != 0;
+            return host.checkHealth().node().unit().mainPid() != 0;
         } catch (AgentException ignored) {
             // The command is restarting the agent. If a restart is still pending, health will show it.
             return false;
@@ -201,21 +210,24 @@ final class CommandRestart {
     }
 
     /** Returns whether etcd's binary or settings have changed since it started. */
-    private boolean isRestartPending() throws AgentException, CommandException, InterruptedException {
-        return !runner.runQuietly(restart.withIfRequired(true).withDryRun(true)).skipped();
+    private boolean isRestartPending(AgentHost host) throws AgentException, CommandException, InterruptedException {
+        return !runner(host)
+                .runQuietly(restart.withIfRequired(true).withDryRun(true))
+                .skipped();
     }
 
     /** Applies what the command has changed after etcd's early start. It waits for its turn like the first stop. */
-    private ExitCode restartAgain(NodeHealth node) throws AgentException, CommandException, InterruptedException {
+    private ExitCode restartAgain(AgentHost host, NodeHealth node)
+            throws AgentException, CommandException, InterruptedException {
         terminal.printError("It may not have the command's changes yet, so it is restarted once more.");
-        OperationView result = stopInTurn(ctl.host(), node).orElse(null);
+        OperationView result = stopInTurn(host, node).orElse(null);
         if (result == null) {
             return ExitCode.FAILED;
         }
         if (result.state() == OperationState.SUCCEEDED) {
-            result = start(node);
+            result = start(host, node);
         }
-        runner.printResult(result);
+        runner(host).printResult(result);
         return result.state() == OperationState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
     }
 
@@ -233,7 +245,7 @@ final class CommandRestart {
                 return Optional.empty();
             }
             // Unlike a stop, a restart is refused if etcd would not start again.
-            OperationView result = runner.runQuietly(restart.withDryRun(true));
+            OperationView result = runner(host).runQuietly(restart.withDryRun(true));
             if (result.state() == OperationState.SUCCEEDED && !interruption.isRequested()) {
                 result = host.ssh().isPresent() ? result : stop(host, node);
                 if (result.state() != OperationState.REFUSED) {
@@ -254,12 +266,13 @@ final class CommandRestart {
     /** Stops the local member. Ctrl-C cancels the stop if that is still possible. */
     private OperationView stop(AgentHost host, NodeHealth node) throws CommandException, InterruptedException {
         try {
-            OperationView stop = runner.submitPatiently(
-                    restart.derive(OperationKind.STOP).withAllowOutage(restart.allowOutage()), GATE_TIMEOUT);
+            OperationView stop = runner(host)
+                    .submitPatiently(
+                            restart.derive(OperationKind.STOP).withAllowOutage(restart.allowOutage()), GATE_TIMEOUT);
             interruption.setListener(() -> cancel(host, stop));
-            return runner.follow(stop);
+            return runner(host).follow(stop);
         } catch (AgentException e) {
-            throw mayBeStopped(node, e);
+            throw mayBeStopped(host, node, e);
         } finally {
             interruption.setListener(() -> {});
         }
@@ -337,19 +350,20 @@ final class CommandRestart {
     }
 
     /** Starts the local member. Waits for the agent, which the command may have restarted. */
-    private OperationView start(NodeHealth node) throws CommandException, InterruptedException {
+    private OperationView start(AgentHost host, NodeHealth node) throws CommandException, InterruptedException {
         try {
-            return runner.follow(
-                    runner.submitPatiently(restart.derive(OperationKind.START), EventFollower.RECONNECT_TIMEOUT));
+            return runner(host)
+                    .follow(runner(host)
+                            .submitPatiently(restart.derive(OperationKind.START), EventFollower.RECONNECT_TIMEOUT));
         } catch (AgentException e) {
-            throw mayBeStopped(node, e);
+            throw mayBeStopped(host, node, e);
         }
     }
 
-    private CommandException mayBeStopped(NodeHealth node, AgentException cause) {
+    private CommandException mayBeStopped(AgentHost host, NodeHealth node, AgentException cause) {
         Notice notice = Notice.of(node.memberName() + " may still be stopped.")
                 .withDetail(String.valueOf(cause.getMessage()))
-                .withNext("To start the member", "etcd-agentctl start");
-        return new CommandException(ExitCode.FAILED, ctl.steps().apply(notice), cause);
+                .withNext(NextStep.forUnit(Place.HERE, "To start the member", Operate.START));
+        return new CommandException(ExitCode.FAILED, ctl.steps(host).apply(notice), cause);
     }
 }

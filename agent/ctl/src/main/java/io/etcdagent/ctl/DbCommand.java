@@ -14,6 +14,10 @@ import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.ReadDatabase;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
@@ -21,9 +25,13 @@ import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -148,10 +156,11 @@ final class DbCommand {
             return NoticeLayout.format(
                     Notice.of("Old revisions take an additional " + FileSize.format(bytes) + ". Largest: "
                                     + largestKeys)
-                            .withNext(
+                            .withNext(NextStep.forCaller(
                                     "To discard them (use a lower revision if clients still need them), with etcd's endpoint and certificates in the ETCDCTL_ variables",
-                                    "etcdctl compact " + result.revision())
-                            .withNext("To then reclaim the space", "etcd-agentctl defragment --cluster"),
+                                    "etcdctl compact " + result.revision()))
+                            .withNext(NextStep.forUnit(
+                                    Place.HERE, "To then reclaim the space", StartRollout.of(RolloutKind.DEFRAGMENT))),
                     Color.PLAIN);
         }
     }
@@ -354,8 +363,13 @@ final class DbCommand {
                             + " Do not start etcd with this file or restore from it.")
                     .withDetails(formatCorruptions(result.corruptions(), result.corruptionCount()))
                     .withDetail("The readable part contains " + pages)
-                    .withNext("If this is a member's database file", "etcd-agentctl recover --dry-run")
-                    .withNext("If this is a copy or a snapshot, save a new one", "etcd-agentctl snapshot FILE");
+                    .withNext(NextStep.forUnit(
+                            Place.HERE,
+                            "If this is a member's database file",
+                            new Operate(
+                                    OperationRequest.of(OperationKind.RECOVER).withDryRun(true))))
+                    .withNext(NextStep.here(
+                            "If this is a copy or a snapshot, save a new one", Call.of(Call.Kind.SNAPSHOT, "FILE")));
             return NoticeLayout.format(notice, Color.RED);
         }
     }
@@ -391,9 +405,7 @@ final class DbCommand {
                 ExitCode.FAILED,
                 Notice.of(file + " is corrupt. The output is incomplete.")
                         .withDetails(formatCorruptions(corruptions.retained(), corruptions.count()))
-                        .withNext(
-                                "To check the entire file",
-                                "etcd-agentctl db check --file " + ShellWords.quote(file.toString())));
+                        .withNext(NextStep.here("To check the entire file", new ReadDatabase("check", file))));
     }
 
     /** Formats the given corruptions, followed by the number that were omitted. */

@@ -83,7 +83,7 @@ final class EtcdAgentCtl {
     /** Created lazily, because help and the offline commands do not need an agent. */
     private @Nullable List<AgentHost> hosts;
 
-    /** The host that the next request is for. */
+    /** The agent of a command that asks only one. It is chosen once. */
     private @Nullable AgentHost selected;
 
     private volatile @Nullable Interruption interruption;
@@ -148,11 +148,6 @@ final class EtcdAgentCtl {
             }
         }
         return hosts;
-    }
-
-    /** Directs the following requests to one of the {@link #hosts}. */
-    void select(AgentHost host) {
-        selected = host;
     }
 
     /** Selects the first of several agents that responds. If none does, the last one is left to report that. */
@@ -260,16 +255,16 @@ final class EtcdAgentCtl {
         try {
             return request.call(agent());
         } catch (AgentException e) {
-            throw translate(e);
+            throw translate(e, host());
         }
     }
 
     /** Throws if the failure of a mutating request is a conflict, and otherwise returns it. */
-    AgentException translate(AgentException failure) throws CommandException {
+    AgentException translate(AgentException failure, AgentHost host) throws CommandException {
         if (failure instanceof AgentProblemException e
                 && e.problem().status() == CONFLICT
                 && e.gates().isEmpty()) {
-            throw new CommandException(ExitCode.REFUSED, steps().apply(toNotice(e.problem())), e);
+            throw new CommandException(ExitCode.REFUSED, steps(host).apply(toNotice(e.problem())), e);
         }
         return failure;
     }

@@ -4,6 +4,8 @@ import static io.etcdagent.ctl.terminal.Text.formatDuration;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -149,6 +151,6 @@ final class EventFollower<T extends Record> {
     private CommandException outcomeUnknown(Notice notice) {
         return new CommandException(
                 ExitCode.UNREACHABLE,
-                steps.apply(notice.withNext("To check whether it is still running", "etcd-agentctl health")));
+                steps.apply(notice.withNext(NextStep.here("To check whether it is still running", Show.PROGRESS))));
     }
 }

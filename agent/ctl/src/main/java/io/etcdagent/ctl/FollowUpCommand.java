@@ -102,7 +102,7 @@ final class FollowUpCommand {
         }
         String purpose = (result.hasOption("--dry-run") ? "To see the plan anyway" : "To proceed anyway")
                 + (placeholders.isEmpty() ? "" : ", fill in " + String.join(" and ", placeholders));
-        return Optional.of(new NextStep(purpose, result.toString()));
+        return Optional.of(NextStep.forCaller(purpose, result.toString()));
     }
 
     static List<String> trailingArguments(ParseResult parseResult) {

@@ -11,7 +11,6 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
@@ -56,15 +55,15 @@ final class HealthCommands {
                 return askAll(ctl);
             }
             HealthReport report = ctl.host().checkHealth();
-            print(ctl, report, ctl.steps().apply(report.next()), detail);
+            print(ctl, ctl.isJson() ? report : ctl.steps().apply(report), detail);
             return ExitCode.of(overallVerdict(report));
         }
 
-        private static void print(EtcdAgentCtl ctl, HealthReport report, List<NextStep> steps, boolean detail) {
+        private static void print(EtcdAgentCtl ctl, HealthReport report, boolean detail) {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(formatClassic(report));
             } else {
-                ctl.print(report, view -> HealthScreen.format(view, steps, detail, ctl.columns()));
+                ctl.print(report, view -> HealthScreen.format(view, detail, ctl.columns()));
             }
         }
 
@@ -86,7 +85,7 @@ final class HealthCommands {
                 reports.forEach((host, report) -> printOneOfMany(ctl, host, report));
                 problems.forEach(ctl.terminal()::printError);
             } else {
-                print(ctl, summary, summary.next(), false);
+                print(ctl, summary, false);
             }
             return ExitCode.of(overallVerdict(summary));
         }
@@ -96,7 +95,7 @@ final class HealthCommands {
                 ctl.terminal().print(ctl.toJsonLine(report));
             } else {
                 ctl.terminal().print(Color.BOLD.apply("==> " + host.name() + " <=="));
-                print(ctl, report, ctl.steps(host).apply(report.next()), true);
+                print(ctl, ctl.steps(host).apply(report), true);
             }
         }
     }

@@ -48,13 +48,13 @@ final class HealthScreen {
         this.reasons = report.reasons();
     }
 
-    static List<String> format(HealthReport report, List<NextStep> steps, boolean detail, int columns) {
+    static List<String> format(HealthReport report, boolean detail, int columns) {
         HealthScreen screen = new HealthScreen(report, detail, columns);
         screen.addReasons();
         screen.addActivity();
         screen.addMembers();
         screen.addChecks();
-        screen.lines.addAll(NoticeLayout.formatNextSteps(steps, columns));
+        screen.lines.addAll(NoticeLayout.formatNextSteps(report.next(), columns));
         return screen.lines;
     }
 
@@ -197,10 +197,7 @@ final class HealthScreen {
                     color(check.state()).apply(check.state().wireName()),
                     Color.BOLD.apply(check.id()),
                     check.message());
-            String remedy = check.remedy();
-            if (remedy != null) {
-                table.addRow("", "", remedy);
-            }
+            check.steps().forEach(step -> table.addRow("", "", step.text()));
             Double threshold = check.threshold();
             String prefix = threshold == null ? "" : "Threshold: " + formatValue(threshold, check.unit()) + ". ";
             table.addRow("", "", Color.FAINT.apply(prefix + check.rationale()));
@@ -210,13 +207,18 @@ final class HealthScreen {
 
     private void addWarning(CheckView check) {
         String text = Color.YELLOW.apply("Warning") + " (" + check.id() + "): " + check.message();
+        List<NextStep> manual =
+                check.steps().stream().takeWhile(NextStep::isManual).toList();
         if (isSkippedPreflight(check)) {
             add("", text);
             // Not wrapped, so that its command can be pasted.
-            lines.add(prefixed("    ", check.remedy()));
+            lines.add("    " + NextStep.join(manual));
         } else {
-            add("", text + prefixed(" ", check.remedy()));
+            add("", (text + " " + NextStep.join(manual)).strip());
         }
+        check.steps().stream()
+                .skip(manual.size())
+                .forEach(step -> lines.addAll(NoticeLayout.formatStep(step, columns)));
     }
 
     /**

@@ -1,11 +1,13 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
@@ -13,10 +15,13 @@ import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Combines the health reports of several hosts. Without a quorum, only each host knows its own cause. */
@@ -88,8 +93,8 @@ final class HealthSummary {
                 base.disruption(),
                 base.rollout(),
                 base.coordinationWarning(),
-                summary.mergeChecks(),
-                summary.mergeSteps(ctl));
+                summary.mergeChecks(ctl),
+                summary.joinPlans(ctl));
     }
 
     /** Returns the problems that only that host can know, or knows best. */
@@ -141,81 +146,76 @@ final class HealthSummary {
         return general;
     }
 
-    /** A host with a diagnosis has said enough. A warning that all hosts have is shown once. */
-    private List<CheckView> mergeChecks() {
-        Map<CheckView, List<String>> hostsByCheck = new LinkedHashMap<>();
+    /**
+     * Returns the warnings of the hosts without a diagnosis. One that several have is shown once, with the steps for
+     * the first.
+     */
+    private List<CheckView> mergeChecks(EtcdAgentCtl ctl) {
+        Map<CheckView, List<AgentHost>> hostsByCheck = new LinkedHashMap<>();
         reports.forEach((host, report) -> report.checks().stream()
                 .filter(check -> check.state() == CheckState.WARNING
                         && ownReasons(report).isEmpty())
                 .forEach(check -> hostsByCheck
                         .computeIfAbsent(check, ignored -> new ArrayList<>())
-                        .add(host.name())));
+                        .add(host)));
         List<CheckView> checks = new ArrayList<>();
-        hostsByCheck.forEach((check, hosts) -> checks.add(new CheckView(
-                check.id(),
-                check.state(),
-                "On " + String.join(", ", hosts) + ": " + check.message(),
-                check.value(),
-                check.threshold(),
-                check.unit(),
-                check.rationale(),
-                check.remedy())));
+        hostsByCheck.forEach((check, hosts) -> checks.add(check.with(
+                hosts.stream().map(AgentHost::name).collect(Collectors.joining(", ", "On ", ": ")) + check.message(),
+                ctl.steps(hosts.get(0)).apply(check.steps()))));
         return checks;
     }
 
-    /** The steps of the hosts with a cause come first, and a rebuild last. No step asks a host that has just answered. */
-    private List<NextStep> mergeSteps(EtcdAgentCtl ctl) {
-        Map<String, NextStep> steps = new LinkedHashMap<>();
-        // Where the witness says to ask another host, that host's answer takes the place of the step.
-        List<AgentHost> referred = witness.getValue().next().stream()
-                .filter(HealthSummary::findsCause)
-                .flatMap(step -> ctl.steps(witness.getKey()).findTargets(step).stream())
-                .toList();
-        for (Map.Entry<AgentHost, HealthReport> entry : reports.entrySet()) {
-            if (!entry.equals(witness)
-                    && (referred.contains(entry.getKey())
-                            || !ownReasons(entry.getValue()).isEmpty())) {
-                addSteps(ctl.steps(entry.getKey()), entry.getValue().next(), steps);
-            }
-        }
-        addSteps(ctl.steps(witness.getKey()), witness.getValue().next(), steps);
-        return steps.values().stream()
-                .sorted(Comparator.comparing(step -> step.condition() == Condition.QUORUM_LOST))
-                .toList();
-    }
-
-    private void addSteps(RemoteSteps remote, List<NextStep> plan, Map<String, NextStep> steps) {
-        boolean isWitness = remote.origin().equals(witness.getKey());
-        // The advice to repair the other hosts is given once, by the witness.
-        boolean aboutOthers = plan.stream().anyMatch(HealthSummary::findsCause);
-        for (NextStep step : plan) {
-            List<AgentHost> targets = remote.findTargets(step);
-            if (step.command() == null && (isWitness || !aboutOthers)) {
-                steps.putIfAbsent(remote.origin().name() + step.purpose(), aboutOthers ? step : label(step, remote));
-            } else if (step.command() != null && !findsCause(step)) {
-                boolean aboutOrigin = !aboutOthers && step.condition() != Condition.QUORUM_LOST;
-                for (NextStep local : remote.apply(List.of(step))) {
-                    String key = local.command() + " " + local.target();
-                    // A host's own steps are a sequence, which stays whole even if another host has suggested a part.
-                    boolean repeats = aboutOrigin && step.target() == null && steps.containsKey(key);
-                    steps.putIfAbsent(
-                            repeats ? remote.origin().name() + key : key,
-                            aboutOrigin && local.target() == null ? label(local, remote) : local);
+    /**
+     * Returns the agents' plans one after the other, each in its own order. The client adds no step and replaces none.
+     * It leaves out a question that a host has just answered, and a step for another host that is already shown.
+     */
+    private List<NextStep> joinPlans(EtcdAgentCtl ctl) {
+        List<NextStep> steps = new ArrayList<>();
+        Set<Task> shown = new HashSet<>();
+        for (AgentHost host : hostsWithPlan(ctl)) {
+            RemoteSteps remote = ctl.steps(host);
+            for (NextStep step : plan(host)) {
+                Task task = new Task(remote.findHosts(step.where()), RemoteSteps.actions(step));
+                boolean known = !task.hosts().isEmpty() && !task.actions().isEmpty();
+                boolean answered = step.is(Show.CAUSE) && reports.keySet().containsAll(task.hosts());
+                boolean repeated = !shown.add(task) && !step.where().isHere();
+                if (!(known && (answered || repeated))) {
+                    // An agent's steps speak of "this member" and "that change".
+                    steps.addAll(remote.apply(
+                            List.of(step.target() == null ? step.withPrefix("From " + host.name() + ": ") : step)));
                 }
-            } else if (findsCause(step) && isWitness && targets.isEmpty()) {
-                steps.putIfAbsent(step.text(), step);
             }
         }
+        return steps;
     }
 
-    /** An agent's steps speak of "this host" and "that change". */
-    private static NextStep label(NextStep step, RemoteSteps remote) {
-        return step.withPurpose("For " + remote.origin().name() + ": " + step.purpose());
+    /** What a step does, and on which of the listed hosts. */
+    private record Task(List<AgentHost> hosts, List<ActionView> actions) {}
+
+    /**
+     * Returns the hosts with a cause of their own or to which the witness refers, and then the witness. Those that
+     * mention a rebuild come last.
+     */
+    private List<AgentHost> hostsWithPlan(EtcdAgentCtl ctl) {
+        AgentHost last = witness.getKey();
+        List<AgentHost> referred = plan(last).stream()
+                .filter(step -> step.is(Show.CAUSE))
+                .flatMap(step -> ctl.steps(last).findHosts(step.where()).stream())
+                .toList();
+        return reports.entrySet().stream()
+                .filter(entry -> entry.getKey().equals(last)
+                        || referred.contains(entry.getKey())
+                        || !ownReasons(entry.getValue()).isEmpty())
+                .map(Map.Entry::getKey)
+                .sorted(Comparator.comparing(this::mentionsRebuild).thenComparing(last::equals))
+                .toList();
     }
 
-    /** A host that says to ask it again, after a repair or a wait, has not given that answer yet. */
-    private static boolean findsCause(NextStep step) {
-        NextStep findCause = NextStep.findCause();
-        return step.target() == null ? step.equals(findCause) : Objects.equals(step.command(), findCause.command());
+    private boolean mentionsRebuild(AgentHost host) {
+        return plan(host).stream().anyMatch(step -> step.condition() == Condition.QUORUM_LOST);
+    }
+
+    private List<NextStep> plan(AgentHost host) {
+        return Objects.requireNonNull(reports.get(host)).next();
     }
 }

@@ -13,6 +13,7 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.client.AgentException;
@@ -284,10 +285,12 @@ public final class Main {
                 ctl.selectResponding();
             }
             return command.run(ctl).code();
+        } catch (CommandException.AgentFailed e) {
+            return report(e.failure(), command, ctl.steps(e.host())).code();
         } catch (CommandException e) {
             return report(e, commandLine).code();
         } catch (AgentException e) {
-            return report(e, command).code();
+            return report(e, command, ctl.steps()).code();
         } catch (Exception e) {
             StringWriter trace = new StringWriter();
             e.printStackTrace(new PrintWriter(trace));
@@ -358,16 +361,15 @@ public final class Main {
         return e.exitCode();
     }
 
-    private ExitCode report(AgentException e, Subcommand command) {
+    private ExitCode report(AgentException e, Subcommand command, RemoteSteps steps) {
         Notice notice = toNotice(e);
         notice = command.nextStep(e).map(notice::withNext).orElse(notice);
         if (!(e instanceof AgentUnreachableException unreachable)
                 || unreachable.reason().isOnAgentHost()) {
-            notice = ctl.steps().apply(notice);
+            notice = steps.apply(notice);
         }
         if (isDenied(e)
-                && ctl.steps()
-                        .origin()
+                && steps.origin()
                         .address()
                         .filter(address -> address.startsWith(SshTransport.SCHEME))
                         .isPresent()) {
@@ -379,7 +381,7 @@ public final class Main {
             return ExitCode.UNREACHABLE;
         }
         if (!problem.gates().isEmpty()) {
-            printRefusal(ctl.withRetryStep(notice, problem.gates()), ctl.steps().applyToGates(problem.gates()));
+            printRefusal(ctl.withRetryStep(notice, problem.gates()), steps.applyToGates(problem.gates()));
             return ExitCode.REFUSED;
         }
         printError(notice);
@@ -412,7 +414,8 @@ public final class Main {
     }
 
     private static Notice withHelpStep(Notice notice, CommandLine commandLine) {
-        return notice.withNext("For usage, see", commandLine.getCommandSpec().qualifiedName() + " --help");
+        return notice.withNext(NextStep.forCaller(
+                "For usage, see", commandLine.getCommandSpec().qualifiedName() + " --help"));
     }
 
     private void printRefusal(Notice notice, List<GateView> gates) {

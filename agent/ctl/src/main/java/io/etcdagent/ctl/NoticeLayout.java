@@ -118,17 +118,27 @@ final class NoticeLayout {
         Map<String, NextStep> distinct = new LinkedHashMap<>();
         steps.forEach(step -> distinct.putIfAbsent(step.text(), step));
         List<String> lines = new ArrayList<>(distinct.size() > 1 ? List.of("Next:") : List.of());
-        distinct.forEach((text, step) -> {
-            String line = distinct.size() > 1 ? INDENT + text : "Next: " + decapitalize(text);
-            String indent = INDENT.repeat(distinct.size() > 1 ? 3 : 4);
-            String command = step.command();
-            if (command == null || Paragraph.fits(line, columns)) {
-                lines.addAll(Paragraph.wrap(line, indent, columns));
-            } else {
-                lines.addAll(Paragraph.wrap(line.substring(0, line.length() - command.length() - 1), indent, columns));
-                lines.add(indent + command);
-            }
-        });
+        distinct.forEach((text, step) -> lines.addAll(
+                distinct.size() > 1
+                        ? formatStep(step, columns)
+                        : wrap("Next: " + decapitalize(text), step, INDENT.repeat(4), columns)));
+        return lines;
+    }
+
+    /** Formats one step of a list. */
+    static List<String> formatStep(NextStep step, int columns) {
+        return wrap(INDENT + step.text(), step, INDENT.repeat(3), columns);
+    }
+
+    /** Breaks a line that ends with the step's command, if it has one, anywhere before that command. */
+    private static List<String> wrap(String line, NextStep step, String indent, int columns) {
+        String command = step.command();
+        if (command == null || Paragraph.fits(line, columns)) {
+            return Paragraph.wrap(line, indent, columns);
+        }
+        List<String> lines = new ArrayList<>(
+                Paragraph.wrap(line.substring(0, line.length() - command.length() - 1), indent, columns));
+        lines.add(indent + command);
         return lines;
     }
 

@@ -179,14 +179,13 @@ final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             OperationRequest request = request(OperationKind.START).withSettleSeconds(settle.seconds());
-            OperationRunner runner = new OperationRunner(ctl);
             if (ctl.hosts().size() == 1) {
-                return runner.run(request);
+                return new OperationRunner(ctl).run(request);
             }
             new RebuildScreen(ctl, request.derive(OperationKind.REBUILD))
                     .connect(Optional.empty())
                     .releaseStoppedMembers();
-            return runner.runOnAll(request);
+            return OperationRunner.runOnAll(ctl, request);
         }
     }
 

@@ -6,7 +6,10 @@ import static io.etcdagent.ctl.terminal.Text.formatMember;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -30,16 +33,23 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Starts operations, and prints their progress and their result. */
+/** Starts operations on one host, and prints their progress and their result. */
 final class OperationRunner {
 
     /** The start timeout of etcd-agent.service. */
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
 
     private final EtcdAgentCtl ctl;
+    private final AgentHost host;
     private final Terminal terminal;
 
-    OperationRunner(EtcdAgentCtl ctl) {
+    /** Creates the runner for a command that asks one agent. */
+    OperationRunner(EtcdAgentCtl ctl) throws CommandException {
+        this(ctl, ctl.host());
+    }
+
+    OperationRunner(EtcdAgentCtl ctl, AgentHost host) {
+        this.host = host;
         this.ctl = ctl;
         this.terminal = ctl.terminal();
     }
@@ -51,23 +61,27 @@ final class OperationRunner {
     /**
      * Runs an operation on all listed hosts at once, as is needed to start members whose quorum depends on each other.
      */
-    ExitCode runOnAll(OperationRequest request) throws AgentException, CommandException, InterruptedException {
+    static ExitCode runOnAll(EtcdAgentCtl ctl, OperationRequest request) throws CommandException, InterruptedException {
         Map<AgentHost, OperationView> running = new LinkedHashMap<>();
         Set<ExitCode> results = EnumSet.noneOf(ExitCode.class);
         for (AgentHost host : ctl.hosts()) {
-            ctl.select(host);
+
             try {
-                running.put(host, submit(request));
+                running.put(host, new OperationRunner(ctl, host).submit(request));
             } catch (AgentException | CommandException e) {
-                terminal.printError("On " + host.name() + ": " + e.getMessage());
+                ctl.terminal().printError("On " + host.name() + ": " + e.getMessage());
                 results.add(ExitCode.FAILED);
             }
         }
         for (Map.Entry<AgentHost, OperationView> entry : running.entrySet()) {
-            ctl.select(entry.getKey());
-            OperationView result = follow(entry.getValue());
-            printResult(result);
-            results.add(ExitCode.of(result.state()));
+            OperationRunner runner = new OperationRunner(ctl, entry.getKey());
+            try {
+                OperationView result = runner.follow(entry.getValue());
+                runner.printResult(result);
+                results.add(ExitCode.of(result.state()));
+            } catch (AgentException e) {
+                throw new CommandException.AgentFailed(entry.getKey(), e);
+            }
         }
         return results.size() == 1 ? results.iterator().next() : ExitCode.FAILED;
     }
@@ -136,8 +150,8 @@ final class OperationRunner {
 
     private void printResult(OperationView operation, boolean withAllGates, boolean prompting) {
         if (!ctl.isJson()) {
-            Notice notice = ctl.steps().apply(toNotice(operation));
-            List<GateView> gates = ctl.steps().applyToGates(operation.gates());
+            Notice notice = ctl.steps(host).apply(toNotice(operation));
+            List<GateView> gates = ctl.steps(host).applyToGates(operation.gates());
             boolean promptFollows =
                     prompting && !GateView.missingConsent(operation.gates()).isEmpty();
             if (operation.state() == OperationState.REFUSED && !promptFollows) {
@@ -209,10 +223,10 @@ final class OperationRunner {
         Backoff backoff = new Backoff();
         for (boolean first = true; ; first = false) {
             try {
-                return ctl.agent().startOperation(request, idempotencyKey);
+                return host.client().startOperation(request, idempotencyKey);
             } catch (AgentException e) {
                 if (!isWorthRetrying(e, first, patient) || System.nanoTime() - deadlineNanos >= 0) {
-                    throw ctl.translate(e);
+                    throw ctl.translate(e, host);
                 }
                 if (first) {
                     terminal.printError((e instanceof AgentProblemException problem
@@ -245,28 +259,27 @@ final class OperationRunner {
         }
     }
 
-    private EventFollower<OperationEvent> newFollower(OperationView operation) throws CommandException {
+    private EventFollower<OperationEvent> newFollower(OperationView operation) {
         return newFollower(operation, EventFollower.RECONNECT_TIMEOUT);
     }
 
-    private EventFollower<OperationEvent> newFollower(OperationView operation, Duration reconnectTimeout)
-            throws CommandException {
-        AgentClient agent = ctl.agent();
+    private EventFollower<OperationEvent> newFollower(OperationView operation, Duration reconnectTimeout) {
+        AgentClient agent = host.client();
         return new EventFollower<>(
                 () -> agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT),
                 event -> event.operation().state() != OperationState.RUNNING,
                 terminal::printError,
                 reconnectTimeout,
-                ctl.steps());
+                ctl.steps(host));
     }
 
     private static Notice interruptNotice(OperationView operation) {
         Notice notice = Notice.of("The operation continues in the background.")
-                .withNext("To check its progress", "etcd-agentctl health");
+                .withNext(NextStep.here("To check its progress", Show.PROGRESS));
         // A start cannot be canceled, because its member is already down.
         return operation.kind() == OperationKind.START
                 ? notice
-                : notice.withNext("To cancel it", "etcd-agentctl cancel " + operation.id());
+                : notice.withNext(NextStep.here("To cancel it", Call.of(Call.Kind.CANCEL, operation.id())));
     }
 
     /** Formats the result of an operation. */

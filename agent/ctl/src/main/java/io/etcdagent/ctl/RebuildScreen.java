@@ -21,7 +21,6 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
-import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.SshTransport;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -64,10 +63,10 @@ final class RebuildScreen implements Operator {
     }
 
     /** Logs in to all hosts at once, and returns the procedure for them. Throws if none responds. */
-    ClusterRebuild connect(Optional<String> givenUp) throws AgentException, InterruptedException {
+    ClusterRebuild connect(Optional<String> givenUp) throws CommandException, InterruptedException {
         Survey survey = Survey.of(hosts);
         if (survey.reports().isEmpty()) {
-            survey.requireAll(ctl);
+            survey.requireAll();
         }
         List<Host> remoteHosts = hosts.stream()
                 .<Host>map(host -> new RemoteHost(ctl, host, survey))
@@ -75,7 +74,7 @@ final class RebuildScreen implements Operator {
         return new ClusterRebuild(remoteHosts, this, request, givenUp);
     }
 
-    ExitCode run(Optional<String> givenUp) throws AgentException, IOException, InterruptedException {
+    ExitCode run(Optional<String> givenUp) throws CommandException, IOException, InterruptedException {
         try {
             return report(connect(givenUp).run());
         } catch (HostException e) {
@@ -277,7 +276,7 @@ final class RebuildScreen implements Operator {
         }
         List<NextStep> copy = stepsToCopy();
         return copy.isEmpty()
-                ? notice.withNext("To find a backup to restore", command("backup list"))
+                ? notice.withNext(NextStep.forCaller("To find a backup to restore", command("backup list")))
                 : notice.withNext(copy);
     }
 
@@ -293,11 +292,11 @@ final class RebuildScreen implements Operator {
                         + COPY_PATH;
         String destination = host.ssh().map(SshTransport::name).orElse(host.name());
         return List.of(
-                new NextStep(
+                NextStep.forCaller(
                         "To copy the file from this machine to " + host.name(),
                         "ssh " + ShellWords.quote(destination) + " " + ShellWords.quote(install) + " <"
                                 + ShellWords.quote(backup)),
-                new NextStep(
+                NextStep.forCaller(
                         "To restore that copy",
                         command("restore " + COPY_PATH + (request.dryRun() ? " --dry-run" : ""))));
     }
@@ -331,7 +330,7 @@ final class RebuildScreen implements Operator {
             // The data of a running member is checked only by the commit.
             Candidate source = plan.source().orElseThrow();
             String unit = ShellWords.quote(source.health().node().unit().name());
-            notice = notice.withNext(new NextStep(
+            notice = notice.withNext(NextStep.forCaller(
                             "To have another source chosen",
                             "systemctl stop " + unit + " --job-mode=ignore-requirements")
                     .on(source.host().name()));
@@ -357,7 +356,7 @@ final class RebuildScreen implements Operator {
                 .withNext(remainingSteps(result));
         if (unchanged && request.backup() != null) {
             // It names the cluster, so that this command too can be repeated safely.
-            return notice.withNext(new NextStep(
+            return notice.withNext(NextStep.forCaller(
                             "It was restored from this backup. To restore that once more, and lose the writes since",
                             ctl.commandLine()
                                     .withoutConsent()
@@ -392,11 +391,13 @@ final class RebuildScreen implements Operator {
     }
 
     private NextStep stepToContinue() {
-        return new NextStep("To continue", ctl.commandLine().withoutConsent().toString());
+        return NextStep.forCaller(
+                "To continue", ctl.commandLine().withoutConsent().toString());
     }
 
     private NextStep stepToGoBack() {
-        return new NextStep("To go back instead, unless the new cluster exists", command("start")).optional();
+        return NextStep.forCaller("To go back instead, unless the new cluster exists", command("start"))
+                .optional();
     }
 
     private String command(String arguments) {

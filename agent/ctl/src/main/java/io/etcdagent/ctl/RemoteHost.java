@@ -31,7 +31,7 @@ final class RemoteHost implements Host {
     RemoteHost(EtcdAgentCtl ctl, AgentHost host, Survey survey) {
         this.ctl = ctl;
         this.host = host;
-        this.runner = new OperationRunner(ctl);
+        this.runner = new OperationRunner(ctl, host);
         this.survey = survey;
     }
 
@@ -53,7 +53,7 @@ final class RemoteHost implements Host {
 
     @Override
     public OperationView submit(OperationRequest request) throws HostException, InterruptedException {
-        ctl.select(host);
+
         try {
             return runner.submitPatiently(request, TIMEOUT);
         } catch (AgentException | CommandException e) {
@@ -63,7 +63,7 @@ final class RemoteHost implements Host {
 
     @Override
     public OperationView await(OperationView operation) throws HostException, InterruptedException {
-        ctl.select(host);
+
         try {
             return runner.followBriefly(operation, TIMEOUT);
         } catch (AgentException | CommandException e) {

@@ -1,6 +1,8 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.client.SshTransport;
@@ -84,8 +86,8 @@ final class RemoteRestart {
         if (status == SSH_ERROR || interruption.isRequested()) {
             Notice notice = Notice.of("Result unknown: the connection to " + host.name() + " has ended.")
                     .withDetail("That host starts etcd by itself once the command has ended.")
-                    .withNext("To check its progress", "etcd-agentctl health");
-            throw new CommandException(ExitCode.UNREACHABLE, ctl.steps().apply(notice));
+                    .withNext(NextStep.here("To check its progress", Show.PROGRESS));
+            throw new CommandException(ExitCode.UNREACHABLE, ctl.steps(host).apply(notice));
         }
         ctl.terminal().printError("That output is from " + host.name() + ". Run its steps there, if it has any.");
         return status == ExitCode.REFUSED.code() ? ExitCode.REFUSED : ExitCode.FAILED;

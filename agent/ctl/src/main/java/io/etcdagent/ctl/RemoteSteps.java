@@ -1,31 +1,32 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Makes the steps that a remote agent suggests usable on the caller's machine. A command of etcd-agentctl gets the
- * {@code --host} of its target, and any other says where to run it. An address is never guessed from a name, so a step
- * for a host that is not on the command line stays as it is.
+ * Makes the steps that a remote agent suggests usable on the caller's machine. A step that only asks agents gets the
+ * {@code --host} of its place, and any other says where to run it.
+ *
+ * <p>Nothing is guessed. A step stays as it is if its host is not on the command line, or if it has no actions, as
+ * those of an agent before 0.4.0.
  *
  * @param origin the host whose agent has suggested the steps
  * @param options the other options that a connection needs, each with a leading space
  */
 record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String options) {
-
-    private static final String PROGRAM = "etcd-agentctl ";
-    private static final String AND = " && ";
-    private static final Set<String> READS_FILES = Set.of("db", "wal");
-
-    /** With a list, these do for the whole cluster what the step would do on one host. */
-    private static final Set<String> TAKES_LIST = Set.of("health", "rebuild", "restore");
 
     Notice apply(Notice notice) {
         return new Notice(notice.summary(), notice.details(), apply(notice.next()));
@@ -35,54 +36,76 @@ record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String options) {
         return gates.stream().map(gate -> gate.withNext(apply(gate.next()))).toList();
     }
 
+    HealthReport apply(HealthReport report) {
+        return report.withSteps(
+                report.checks().stream()
+                        .map(check -> check.with(check.message(), apply(check.steps())))
+                        .toList(),
+                apply(report.next()));
+    }
+
     List<NextStep> apply(List<NextStep> steps) {
-        return origin.address().isEmpty()
-                ? steps
-                : steps.stream().flatMap(this::apply).toList();
+        if (origin.address().isEmpty()) {
+            return steps;
+        }
+        // With a list, one command does what several steps would do host by host.
+        Set<List<ActionView>> forList = new HashSet<>();
+        return steps.stream()
+                .filter(step -> !takesList(step.where()) || forList.add(actions(step)))
+                .flatMap(this::apply)
+                .toList();
     }
 
     private Stream<NextStep> apply(NextStep step) {
-        String command = step.command();
-        if (command == null) {
+        List<ActionView> actions = actions(step);
+        if (actions.isEmpty()) {
             return Stream.of(step);
         }
-        List<String> parts = List.of(command.split(AND, -1));
-        if (!parts.stream().allMatch(part -> part.startsWith(PROGRAM) && !READS_FILES.contains(subcommand(part)))) {
-            return Stream.of(step.target() == null ? step.on(origin.name()) : step);
+        if (!actions.stream().allMatch(action -> action.type().equals(ActionView.CTL))) {
+            return Stream.of(step.suggestedOn(List.of(origin.name())));
         }
-        List<AgentHost> targets = findTargets(step);
+        List<AgentHost> targets = findHosts(step.where());
         if (targets.isEmpty()) {
             return Stream.of(step);
         }
-        boolean all = hosts.size() > 1 && parts.size() == 1 && TAKES_LIST.contains(subcommand(command));
-        return (all ? Stream.of(hosts) : targets.stream().map(List::of))
-                .map(selected -> new NextStep(
-                        step.purpose().isEmpty() ? "Run" : step.purpose(),
-                        parts.stream()
-                                .map(part -> command(selected, part.substring(PROGRAM.length())))
-                                .collect(Collectors.joining(AND)),
-                        null,
-                        step.condition()));
+        return (takesList(step.where()) ? Stream.of(targets) : targets.stream().map(List::of))
+                .map(selected -> step.withCallerCommand(actions.stream()
+                        .map(action -> command(selected, ShellWords.join(action.arguments())))
+                        .collect(Collectors.joining(" && "))));
+    }
+
+    static List<ActionView> actions(NextStep step) {
+        return Objects.requireNonNullElse(step.actions(), List.of());
     }
 
     /** Returns the command line that runs a subcommand on the given hosts. */
     String command(List<AgentHost> selected, String arguments) {
-        return PROGRAM + "--host " + ShellWords.quote(AgentHost.joinAddresses(selected)) + options + " " + arguments;
+        String addresses = AgentHost.joinAddresses(selected);
+        return Action.Ctl.PROGRAM + (addresses.isEmpty() ? "" : " --host " + ShellWords.quote(addresses) + options)
+                + " " + arguments;
     }
 
-    private static String subcommand(String command) {
-        return command.split(" ", -1)[1];
+    private boolean takesList(Place place) {
+        return hosts.size() > 1 && (place.kind() == Place.Kind.WHOLE_CLUSTER || place.kind() == Place.Kind.HOST_LIST);
     }
 
-    /** Returns the hosts on which to run the step, or none unless each of them is known. */
-    List<AgentHost> findTargets(NextStep step) {
-        NextStep.Target target = step.target();
-        if (target == null) {
-            return List.of(origin);
+    /** Returns the hosts of a place, or none unless each of them is known. */
+    List<AgentHost> findHosts(Place place) {
+        if (takesList(place)) {
+            return hosts;
         }
-        List<AgentHost> targets =
-                target.names().stream().flatMap(name -> find(name).stream()).toList();
-        return targets.size() == target.names().size() ? targets : List.of();
+        return switch (place.kind()) {
+            case HERE -> List.of(origin);
+            case NAMED -> findAll(place.hosts());
+            case WHOLE_CLUSTER -> place.hosts().isEmpty() ? List.of(origin) : findAll(place.hosts());
+            case OTHER_HOSTS, EVERY_HOST, HEALTHY_HOST, NEW_HOST, OPERATOR_CHOOSES, HOST_LIST -> List.of();
+        };
+    }
+
+    private List<AgentHost> findAll(List<String> names) {
+        List<AgentHost> found =
+                names.stream().flatMap(name -> find(name).stream()).toList();
+        return found.size() == names.size() ? found : List.of();
     }
 
     /** Returns the one host that has the name. */

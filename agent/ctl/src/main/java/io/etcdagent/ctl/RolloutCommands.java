@@ -5,7 +5,9 @@ import static io.etcdagent.ctl.CommandException.usage;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.LiveScreen;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
@@ -365,7 +367,7 @@ final class RolloutCommands {
             throw new CommandException(
                     ExitCode.FAILED,
                     Notice.of("Rollout " + initialState.id() + " has finished and was replaced by " + result.id() + ".")
-                            .withNext("To see its result", "etcd-agentctl rollout history"));
+                            .withNext(NextStep.here("To see its result", Show.ROLLOUT_HISTORY)));
         }
         if (!ctl.isJson()) {
             printHookOutput(ctl, result);

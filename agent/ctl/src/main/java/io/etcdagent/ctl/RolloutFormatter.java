@@ -6,6 +6,9 @@ import static io.etcdagent.ctl.terminal.Text.prefixed;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Text;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -13,6 +16,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -22,7 +26,6 @@ import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutView.UpgradeBackup;
 import io.etcdagent.protocol.RolloutView.UpgradeView;
 import io.etcdagent.protocol.RolloutsView;
-import io.etcdagent.protocol.ShellWords;
 import java.math.BigDecimal;
 import java.time.Instant;
 import java.time.format.DateTimeParseException;
@@ -356,43 +359,45 @@ final class RolloutFormatter {
         if (rollout.hook() != null) {
             rollout.membersInState(RolloutMemberState.FAILED).stream()
                     .filter(member -> member.gates().stream().allMatch(GateView::passed))
-                    .forEach(member -> steps.add(new NextStep(
-                                    "To see its steps and the hook's output", "etcd-agentctl operations --last-failed")
-                            .on(member.name())));
+                    .forEach(member ->
+                            steps.add(NextStep.here("To see its steps and the hook's output", Show.LAST_FAILURE)
+                                    .on(member.name())));
         }
-        steps.addAll(nextSteps(rollout));
+        steps.addAll(nextSteps(rollout, remote));
         lines.addAll(NoticeLayout.formatNextSteps(remote.apply(steps)));
         return lines;
     }
 
     /** Returns the commands to watch a rollout and, if it is running, to pause it. */
     static List<NextStep> controlSteps(RolloutView rollout) {
-        NextStep watch = new NextStep("To watch it", "etcd-agentctl rollout watch");
+        NextStep watch = NextStep.here("To watch it", Show.ROLLOUT_PROGRESS);
         return rollout.state() == RolloutState.RUNNING
-                ? List.of(watch, new NextStep("To pause it", "etcd-agentctl rollout pause"))
+                ? List.of(watch, NextStep.here("To pause it", Call.of(Call.Kind.PAUSE_ROLLOUT)))
                 : List.of(watch);
     }
 
-    private static List<NextStep> nextSteps(RolloutView rollout) {
+    private static List<NextStep> nextSteps(RolloutView rollout, RemoteSteps remote) {
         List<RolloutMemberView> failed = rollout.membersInState(RolloutMemberState.FAILED);
         return switch (rollout.state()) {
             case RUNNING -> controlSteps(rollout);
             case PAUSED ->
                 List.of(
-                        new NextStep(
+                        NextStep.here(
                                 failed.isEmpty()
                                         ? "To continue"
                                         : "To retry " + formatMemberNames(failed) + " and continue",
-                                "etcd-agentctl rollout resume"),
-                        new NextStep("To abort", "etcd-agentctl rollout abort"));
+                                Call.of(Call.Kind.RESUME_ROLLOUT)),
+                        NextStep.here("To abort", Call.of(Call.Kind.ABORT_ROLLOUT)));
             case FAILED, ABORTED -> {
                 UpgradeView upgrade = rollout.upgrade();
                 if (upgrade != null) {
-                    FollowUpCommand command = new FollowUpCommand(
-                                    "etcd-agentctl upgrade " + ShellWords.quote(upgrade.targetVersion()))
-                            .addOption("--hook", rollout.hook())
-                            .addFlag("--dry-run");
-                    yield List.of(new NextStep("To plan the upgrade of the remaining members", command.toString()));
+                    yield List.of(NextStep.forUnit(
+                            Place.HERE,
+                            "To plan the upgrade of the remaining members",
+                            StartRollout.upgrade(
+                                    upgrade.targetVersion(),
+                                    Objects.requireNonNullElse(rollout.hook(), "HOOK"),
+                                    true)));
                 }
                 // Use IDs, because a name may contain any character, including a comma.
                 String remaining = Stream.concat(
@@ -401,9 +406,9 @@ final class RolloutFormatter {
                         .collect(Collectors.joining(","));
                 yield remaining.isEmpty() || rollout.kind() != RolloutKind.RESTART
                         ? List.of()
-                        : List.of(new NextStep(
+                        : List.of(NextStep.forCaller(
                                 "To plan a rollout for the remaining members",
-                                buildRetryCommand(rollout, remaining)
+                                buildRetryCommand(rollout, remaining, remote)
                                         .addFlag("--dry-run")
                                         .toString()));
             }
@@ -412,8 +417,9 @@ final class RolloutFormatter {
     }
 
     /** Returns the command that repeats a rolling restart for the given members. */
-    private static FollowUpCommand buildRetryCommand(RolloutView rollout, String members) {
-        FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").addOption("--members", members);
+    private static FollowUpCommand buildRetryCommand(RolloutView rollout, String members, RemoteSteps remote) {
+        FollowUpCommand command = new FollowUpCommand(remote.command(List.of(remote.origin()), "rolling-restart"))
+                .addOption("--members", members);
         if (!OperationRequest.isRebootHook(rollout.hook())) {
             command.addOption("--hook", rollout.hook());
         } else if (OperationRequest.REBOOT.equals(rollout.hook())) {

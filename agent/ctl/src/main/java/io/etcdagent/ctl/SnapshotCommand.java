@@ -3,6 +3,8 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.ctl.terminal.ProgressLine;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -88,11 +90,14 @@ final class SnapshotCommand implements ClusterCommand {
 
     @Override
     public Optional<NextStep> nextStep(AgentException failure) {
+        if (failure instanceof AgentProblemException && !from.isEmpty()) {
+            return Optional.of(NextStep.here("To list the members", Show.MEMBERS));
+        }
         return failure instanceof AgentProblemException problem
                         && problem.kind() == AgentProblemException.Kind.UNAVAILABLE
-                        && from.isEmpty()
-                ? Optional.of(new NextStep(
-                        "To save a snapshot of another member", "etcd-agentctl snapshot --from MEMBER FILE"))
+                ? Optional.of(NextStep.here(
+                        "To save a snapshot of another member",
+                        Call.of(Call.Kind.SNAPSHOT, "--from", "MEMBER", "FILE")))
                 : Optional.empty();
     }
 }

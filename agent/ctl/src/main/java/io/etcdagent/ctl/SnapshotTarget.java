@@ -4,6 +4,7 @@ import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.SavedSnapshot;
 import io.etcdagent.protocol.ShellWords;
@@ -72,7 +73,8 @@ final class SnapshotTarget {
             throw new CommandException(
                     ExitCode.USAGE,
                     Notice.of("The directory " + directory + " does not exist.")
-                            .withNext("To create it", "mkdir " + ShellWords.quote(directory.toString())));
+                            .withNext(NextStep.forCaller(
+                                    "To create it", "mkdir " + ShellWords.quote(directory.toString()))));
         }
         Optional<Path> unsafePath = etcdUser.isEmpty() ? Optional.empty() : findRedirectable(directory, etcdUser.get());
         if (unsafePath.isPresent()) {

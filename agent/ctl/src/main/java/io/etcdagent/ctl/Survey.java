@@ -46,10 +46,9 @@ record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentExceptio
     }
 
     /** Throws the first failure, if any, as one of the host that has it. */
-    void requireAll(EtcdAgentCtl ctl) throws AgentException {
+    void requireAll() throws CommandException {
         for (Map.Entry<AgentHost, AgentException> failure : failures.entrySet()) {
-            ctl.select(failure.getKey());
-            throw failure.getValue();
+            throw new CommandException.AgentFailed(failure.getKey(), failure.getValue());
         }
     }
 

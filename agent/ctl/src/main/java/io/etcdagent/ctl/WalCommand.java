@@ -6,8 +6,13 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalCorruption;
 import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Place;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.NoSuchFileException;
@@ -113,13 +118,16 @@ final class WalCommand {
             if (!wal.startable()) {
                 lines.add("Do not modify these files.");
                 lines.addAll(NoticeLayout.formatNextSteps(List.of(
-                        new NextStep("To check for disk errors", "dmesg -T | tail -50"),
+                        NextStep.forCaller("To check for disk errors", "dmesg -T | tail -50"),
                         NextStep.findCause(),
-                        new NextStep("To preview the member replacement", "etcd-agentctl recover --dry-run"))));
+                        NextStep.forUnit(
+                                Place.HERE,
+                                "To preview the member replacement",
+                                new Operate(OperationRequest.of(OperationKind.RECOVER)
+                                        .withDryRun(true))))));
             } else if (wal.corruptions().stream()
                     .anyMatch(corruption -> corruption.etcdAction() == EtcdAction.TRUNCATE)) {
-                lines.addAll(NoticeLayout.formatNextSteps(
-                        List.of(new NextStep("Before you start etcd, run", "etcd-agentctl health"))));
+                lines.addAll(NoticeLayout.formatNextSteps(List.of(NextStep.here("Before you start etcd", Show.CAUSE))));
             }
             return lines;
         }

@@ -3,12 +3,12 @@ package io.etcdagent.ctl;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.datadir.KubernetesObject;
+import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataQuery;
@@ -96,13 +96,14 @@ final class WatchCommand implements ClusterCommand {
      */
     @Override
     public Optional<NextStep> nextStep(AgentException failure) {
-        String command = "etcd-agentctl watch " + ShellWords.quote(prefix);
+
         if (failure instanceof AgentProblemException problem
                 && problem.kind() == AgentProblemException.Kind.COMPACTED) {
-            return Optional.of(new NextStep("To watch from the current revision", command));
+            return Optional.of(NextStep.here("To watch from the current revision", Call.of(Call.Kind.WATCH, prefix)));
         }
         return resumeRevision == 0
                 ? Optional.empty()
-                : Optional.of(new NextStep("To resume", command + " --rev " + resumeRevision));
+                : Optional.of(NextStep.here(
+                        "To resume", Call.of(Call.Kind.WATCH, prefix, "--rev", Long.toString(resumeRevision))));
     }
 }

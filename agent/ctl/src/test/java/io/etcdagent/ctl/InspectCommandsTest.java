@@ -96,7 +96,7 @@ final class InspectCommandsTest extends CtlFixture {
                         null,
                         null,
                         List.of(),
-                        List.of(new NextStep("To speed up writes", command), NextStep.manual("Repair the disk")))
+                        List.of(NextStep.forCaller("To speed up writes", command), NextStep.manual("Repair the disk")))
                 .withReasons(List.of(
                         Reason.problem(
                                         ReasonKind.FINDING,
@@ -136,8 +136,8 @@ final class InspectCommandsTest extends CtlFixture {
     @Test
     void health_unhealthyAndUnstartedMembers_areListed() throws IOException {
         ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("etcd-2 (2f) is slow"), null);
-        startAgent(json(
-                new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)
+        startAgent(
+                json(new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)
                         .withReasons(List.of(Reason.problem(ReasonKind.MEMBER, "etcd-2 (2f) is slow")))));
 
         assertEquals(5, assertOutContains("""
@@ -164,7 +164,8 @@ final class InspectCommandsTest extends CtlFixture {
         UnitView unit = new UnitView("etcd.service", "systemd", "failed", "failed", null, null, 0, "exit-code");
         NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd.service has failed (Result: exit-code)"), unit, true);
         startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)
-                .withReasons(List.of(Reason.problem(ReasonKind.UNIT, node.reasons().get(0))))));
+                .withReasons(
+                        List.of(Reason.problem(ReasonKind.UNIT, node.reasons().get(0))))));
 
         assertEquals(new CtlResult(5, """
                 Host host1 is unavailable: etcd.service has failed (Result: exit-code)
@@ -210,7 +211,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     private static CheckView check(
             String id, CheckState state, double threshold, String unit, @Nullable String remedy) {
-        return new CheckView(id, state, "Message.", null, threshold, unit, "Rationale.", remedy);
+        return new CheckView(id, state, "Message.", null, threshold, unit, "Rationale.", remedy, null);
     }
 
     @Test

@@ -54,7 +54,7 @@ final class NoticeLayoutTest extends CtlFixture {
 
     @Test
     void nextSteps_duplicate_isPrintedOnce() {
-        NextStep step = new NextStep("On etcd-3, run", "etcd-agentctl diagnose");
+        NextStep step = NextStep.forCaller("On etcd-3, run", "etcd-agentctl diagnose");
 
         assertEquals(
                 List.of("Next: on etcd-3, run: etcd-agentctl diagnose"),

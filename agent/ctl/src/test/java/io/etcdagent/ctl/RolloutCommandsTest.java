@@ -19,6 +19,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
@@ -218,7 +219,7 @@ final class RolloutCommandsTest extends CtlFixture {
         String text = "\u001b]0;x\u0007";
         RolloutView rollout = RolloutView.builder(text, RolloutKind.RESTART, text, text)
                 .state(RolloutState.PAUSED)
-                .notice(Notice.of(text).withDetail(text).withNext(text, text))
+                .notice(Notice.of(text).withDetail(text).withNext(NextStep.forCaller(text, text)))
                 .reason(text)
                 .hook(text)
                 .upgrade(new UpgradeView(text, text, new UpgradeBackup(text, text)))

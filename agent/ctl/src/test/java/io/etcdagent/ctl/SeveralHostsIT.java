@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -39,7 +38,6 @@ final class SeveralHostsIT extends CtlFixture {
     }
 
     @Test
-    @Tag("long")
     void procedures_onOneCluster_leaveItHealthy() throws Exception {
         try (TestAgents agents = startCluster()) {
             TestAgent host = agents.followers().get(0);

@@ -35,7 +35,7 @@ class SimulatedCommandsTest extends CtlFixture {
     }
 
     private static Command parse(String line) {
-        return CommandParser.parse(line).get(0).command();
+        return CommandParser.parse(line).command();
     }
 
     private FakeAgent startRefusingAgent(GateView... gates) throws IOException {
@@ -107,8 +107,10 @@ class SimulatedCommandsTest extends CtlFixture {
         String printed = run(line).err().strip();
 
         assertEquals(
-                printed.substring(printed.lastIndexOf("etcd-agentctl")).replace("TEXT", "'confirmed by the operator'"),
-                RetryNextSteps.find(line, List.of(gate)).orElseThrow().command());
+                printed.substring(printed.lastIndexOf("etcd-agentctl")).replace("TEXT", "confirmed"),
+                RetryNextSteps.find(CommandParser.parse(line), List.of(gate))
+                        .orElseThrow()
+                        .command());
     }
 
     @ParameterizedTest

@@ -38,6 +38,7 @@ import io.etcdagent.daemon.decision.nextstart.Preflight;
 import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
@@ -64,7 +65,6 @@ import io.etcdagent.daemon.observation.cluster.ClusterProbe;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConnectionProbe;
 import io.etcdagent.daemon.observation.cluster.DivergenceDetector;
-import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.observation.cluster.HealthReporter;
 import io.etcdagent.daemon.observation.cluster.MemberCache;
@@ -237,7 +237,7 @@ public final class Agent implements AutoCloseable {
                 this::rememberVolumes,
                 () -> runPreflight(latestView()),
                 () -> pendingRestart.check(cluster.health().runningUnit()),
-                host.identity().manualCommands(),
+                host.identity().spelling(),
                 cluster::latestView,
                 time);
         evidence = new EvidenceMonitor(
@@ -620,13 +620,18 @@ public final class Agent implements AutoCloseable {
         return new HealthReports(
                 cluster,
                 diagnoses,
-                new LocalChecks(nodeMonitor, preflightMonitor, backups, guard),
+                new LocalChecks(
+                        nodeMonitor,
+                        preflightMonitor,
+                        backups,
+                        guard,
+                        host.identity().spelling()),
                 new Differences(registry, cluster.sharedState(), keys),
                 new AgentProblems(identity, host.tls(), host.listenerError(), invalidValues, rollbacks),
                 otherClusters,
                 operations,
                 rollouts,
-                host.identity().manualCommands(),
+                host.identity().spelling(),
                 maxObservationAge().plus(CALL_TIMEOUT));
     }
 

@@ -84,11 +84,7 @@ final class Daemon implements AutoCloseable {
         ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
         host = new Agent.Host(
                 new NodeIdentity(
-                        NodeIdentity.readHostName(),
-                        version,
-                        unit.name(),
-                        platform.unitKind(config),
-                        unit.manualCommands()),
+                        NodeIdentity.readHostName(), version, unit.name(), platform.unitKind(config), unit.spelling()),
                 unit,
                 platform.createHooks(config, stateDirectory),
                 platform.createBackupHooks(config, stateDirectory, time),

@@ -191,8 +191,12 @@ public final class Main {
                 .ifPresent(text -> findings.add(new PreflightFinding(Kind.NOT_CHECKED, text, ProcessLauncher.REMEDY)));
         ConfigReport checkedReport = report.withCertificates(Clock.systemUTC())
                 .withFileChecks()
-                .withProblems(report.config().map(platform::checkAccess).orElse(List.of()))
-                .withPreflight(new PreflightReport(findings));
+                .withProblems(report.config().map(platform::checkAccess).orElse(List.of()));
+        if (report.config().isPresent()) {
+            checkedReport = checkedReport.withPreflight(
+                    new PreflightReport(findings),
+                    Platform.spelling(report.config().get()));
+        }
         checkedReport.print(out);
         checkedReport.errors().forEach(error -> err.println("etcd-agent: " + error));
         return checkedReport.isValid() ? 0 : EXIT_USAGE;
@@ -212,7 +216,8 @@ public final class Main {
         if (verdict.safe()) {
             return 0;
         }
-        out.println("etcd must not be started. " + verdict.evidence() + " " + NextStep.join(verdict.nextSteps()));
+        out.println("etcd must not be started. " + verdict.evidence() + " "
+                + NextStep.join(Platform.spelling(report.config().get()).spell(verdict.nextSteps())));
         return EXIT_UNSAFE_START;
     }
 

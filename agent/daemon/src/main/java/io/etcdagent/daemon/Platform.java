@@ -26,7 +26,6 @@ import io.etcdagent.daemon.host.systemd.DefinitionCache;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.HookType;
 import io.etcdagent.daemon.host.systemd.Hooks;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.SystemdHooks;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
@@ -34,10 +33,14 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnprivilegedCheck;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.systemd.Command;
@@ -159,7 +162,16 @@ public class Platform {
         return config.deployment()
                 .unit()
                 .<EtcdUnit>map(unit -> new SystemdUnit(unit, RESCUE_TIMER))
-                .orElseGet(() -> new StaticPod(ManualCommands.MANIFEST, POD_LOGS, new EtcdProcesses(PROC), time()));
+                .orElseGet(() -> new StaticPod(
+                        KubeadmSpelling.MANIFEST, POD_LOGS, new EtcdProcesses(PROC), spelling(config), time()));
+    }
+
+    /** Returns how steps are spelled on this host. The unit has the same spelling. */
+    static Spelling spelling(AgentConfig config) {
+        return config.deployment()
+                .unit()
+                .<Spelling>map(unit -> new UnitSpelling(unit.value()))
+                .orElseGet(() -> new KubeadmSpelling(NodeIdentity.readHostName()));
     }
 
     /** Tries what the agent needs to do: to control etcd's unit, and to read its own keys. */

@@ -3,7 +3,6 @@ package io.etcdagent.daemon;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.host.files.StateDirectory;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -11,6 +10,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.FaultPoints;
@@ -123,8 +123,8 @@ public final class FaultInjectingAgent {
         }
 
         @Override
-        public ManualCommands manualCommands() {
-            return delegate.manualCommands();
+        public Spelling spelling() {
+            return delegate.spelling();
         }
 
         @Override

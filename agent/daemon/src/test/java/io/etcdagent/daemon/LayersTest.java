@@ -11,6 +11,8 @@ import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.sli
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.tngtech.archunit.base.DescribedPredicate;
+import com.tngtech.archunit.core.domain.JavaAccess;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
@@ -29,13 +31,19 @@ import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -76,7 +84,8 @@ class LayersTest {
             "host.kubelet",
             "host.systemd",
             "host.files",
-            "host.time");
+            "host.time",
+            "spelling");
 
     /** The generated registry of JSON adapters, which is loaded only through the service loader. */
     private static final String ADAPTERS = "jsonb";
@@ -148,8 +157,65 @@ class LayersTest {
                 .resideInAnyPackage(packageName("observation.cluster"), packageName("observation.rollback"))
                 .should()
                 .dependOnClassesThat()
-                .belongToAnyOf(NextStep.class)
+                .belongToAnyOf(NextStep.class, Step.class)
                 .check(CLASSES);
+    }
+
+    /** A command line that is built anywhere else would ignore the platform, and have no place. */
+    @Test
+    void commandLines_areBuiltOnlyBySpelling() {
+        noClasses()
+                .that()
+                .resideInAPackage(DAEMON + "..")
+                .and()
+                .resideOutsideOfPackage(packageName("spelling"))
+                .should()
+                .accessTargetWhere(
+                        member(NextStep.class, "<init>", "spelled", "forUnit", "forCaller", "withCallerCommand")
+                                .or(member(Action.class, "line", "arguments")))
+                .check(CLASSES);
+    }
+
+    /**
+     * The equality of steps includes their wording. A stored rollout has nothing but the command to identify a step.
+     */
+    @Test
+    void textOfSteps_isNeverRead() {
+        noClasses()
+                .that()
+                .resideInAPackage(DAEMON + "..")
+                .and()
+                .doNotHaveSimpleName("RolloutNextSteps")
+                .should()
+                .accessTargetWhere(member(NextStep.class, "purpose", "command", "target", "equals")
+                        .or(member(Step.class, "purpose", "equals")))
+                .check(CLASSES);
+    }
+
+    private static DescribedPredicate<JavaAccess<?>> member(Class<?> owner, String... names) {
+        return describe(
+                "the target is one of " + List.of(names) + " in " + owner.getSimpleName(),
+                access -> access.getTargetOwner().isAssignableTo(owner)
+                        && List.of(names).contains(access.getName()));
+    }
+
+    /** Neither {@code --host} nor kubeadm reaches a command or a place that is inside a sentence or a shell line. */
+    @Test
+    void strings_containNoCommandOrPlace() throws IOException {
+        Pattern text = Pattern.compile("etcd-agentctl |etcdctl (member|alarm|endpoint|del|defrag|compact|downgrade)"
+                + "|systemctl (start|stop|restart|kill) (?!etcd-agent|kubelet|succeeded)|, run on ");
+        Set<String> found = new TreeSet<>();
+        for (JavaClass type :
+                CLASSES.that(resideInAPackage(DAEMON + "..").and(resideOutsideOfPackages(packageName("spelling"))))) {
+            try (InputStream bytes =
+                    type.getSource().orElseThrow().getUri().toURL().openStream()) {
+                text.matcher(new String(bytes.readAllBytes(), StandardCharsets.ISO_8859_1))
+                        .results()
+                        .forEach(match -> found.add(type.getSimpleName() + ": " + match.group()));
+            }
+        }
+
+        assertEquals(Set.of(), found);
     }
 
     /** Every start of etcd goes through the preflight check. */

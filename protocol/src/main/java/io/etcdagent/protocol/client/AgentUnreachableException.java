@@ -1,7 +1,10 @@
 package io.etcdagent.protocol.client;
 
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Place;
 import org.jspecify.annotations.Nullable;
 
 /** Thrown when no complete response was received. The agent may or may not have executed the request. */
@@ -9,10 +12,10 @@ public final class AgentUnreachableException extends AgentException {
 
     private static final long serialVersionUID = 1;
 
-    private static final NextStep CHECK_STATUS = new NextStep("To check the agent", "systemctl status etcd-agent");
-    private static final NextStep CHECK_LOG = new NextStep("To see the agent's log", "journalctl -u etcd-agent -n 50");
+    private static final NextStep CHECK_STATUS = NextStep.here("To check the agent", ControlAgent.STATUS);
+    private static final NextStep CHECK_LOG = NextStep.here("To see the agent's log", ControlAgent.LOG_TAIL);
     private static final NextStep CHECK_REMOTE_LOG =
-            new NextStep("To see the log, run on the agent's host", "journalctl -u etcd-agent -n 20");
+            NextStep.at(Place.OPERATOR_CHOOSES, "To see the agent's log", new Shell("journalctl -u etcd-agent -n 20"));
 
     /** The cause of the failure. */
     public enum Reason {
@@ -72,11 +75,11 @@ public final class AgentUnreachableException extends AgentException {
         return switch (reason) {
             case SOCKET_MISSING -> notice.withNext(CHECK_STATUS);
             case SOCKET_REFUSED ->
-                notice.withNext("To start the agent", "systemctl start etcd-agent")
+                notice.withNext(NextStep.here("To start the agent", ControlAgent.START))
                         .withNext(CHECK_LOG);
             case PERMISSION_DENIED ->
                 notice.withDetail("Run as root, or join the etcd-agent group and log in again.")
-                        .withNext("To join the group", "usermod -aG etcd-agent USER");
+                        .withNext(NextStep.here("To join the group", new Shell("usermod -aG etcd-agent USER")));
             case BUSY, TIMED_OUT -> notice.withNext(CHECK_LOG);
             case CONNECTION_LOST ->
                 notice.withDetail("Either the agent exited, or it disconnected this client after a 60 s write timeout.")
@@ -84,27 +87,32 @@ public final class AgentUnreachableException extends AgentException {
             case SSH_FAILED -> notice;
             case SSH_REJECTED ->
                 notice.withDetail("The host must accept your SSH login, and have etcd-agent 0.3.0 or later.");
-            case UNKNOWN_HOST -> notice.withNext("To check the host name", "getent hosts NAME");
+            case UNKNOWN_HOST ->
+                notice.withNext(NextStep.here("To check the host name", new Shell("getent hosts NAME")));
             case NOT_LISTENING ->
                 notice.withDetail("The agent must be running with ETCD_AGENT_LISTEN set in /etc/default/etcd-agent.")
-                        .withNext("To check, run on the agent's host", "systemctl status etcd-agent; ss -ltn");
+                        .withNext(NextStep.at(
+                                Place.OPERATOR_CHOOSES,
+                                "To check the agent",
+                                new Shell("systemctl status etcd-agent; ss -ltn")));
             case HOST_UNREACHABLE ->
                 notice.withDetail("The host may be down, or a firewall may block the port.")
-                        .withNext("To test the port", "nc -vz HOST PORT");
+                        .withNext(NextStep.here("To test the port", new Shell("nc -vz HOST PORT")));
             case TLS_HANDSHAKE_FAILED ->
                 notice.withDetail("The port must match ETCD_AGENT_LISTEN in the agent's /etc/default/etcd-agent.")
                         .withNext(CHECK_REMOTE_LOG);
             case SERVER_CERTIFICATE_UNTRUSTED ->
                 notice.withDetail("The certificate must be signed by a CA in --cacert and be valid for this host.")
-                        .withNext(
+                        .withNext(NextStep.here(
                                 "To inspect it",
-                                "openssl s_client -connect HOST:PORT </dev/null | openssl x509 -noout -issuer"
-                                        + " -dates -ext subjectAltName,extendedKeyUsage");
+                                new Shell("openssl s_client -connect HOST:PORT </dev/null | openssl x509 -noout -issuer"
+                                        + " -dates -ext subjectAltName,extendedKeyUsage")));
             case CLIENT_CERTIFICATE_REJECTED ->
                 notice.withDetail("The --cert file must be valid for client authentication and be signed by a CA in"
                                 + " the agent's ETCD_AGENT_LISTEN_CACERT.")
-                        .withNext(
-                                "To inspect it", "openssl x509 -noout -issuer -enddate -ext extendedKeyUsage -in FILE")
+                        .withNext(NextStep.here(
+                                "To inspect it",
+                                new Shell("openssl x509 -noout -issuer -enddate -ext extendedKeyUsage -in FILE")))
                         .withNext(CHECK_REMOTE_LOG);
         };
     }

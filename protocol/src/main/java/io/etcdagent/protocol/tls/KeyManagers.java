@@ -63,8 +63,10 @@ public final class KeyManagers {
                 return;
             }
         } catch (GeneralSecurityException e) {
-            throw new TlsFilesException(List.of(keyFile, certFile), "private key does not match the certificate in " + certFile, e);
+            throw new TlsFilesException(
+                    List.of(keyFile, certFile), "private key does not match the certificate in " + certFile, e);
         }
-        throw new TlsFilesException(List.of(keyFile, certFile), "private key does not match the certificate in " + certFile, null);
+        throw new TlsFilesException(
+                List.of(keyFile, certFile), "private key does not match the certificate in " + certFile, null);
     }
 }

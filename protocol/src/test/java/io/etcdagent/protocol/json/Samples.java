@@ -1,6 +1,9 @@
 package io.etcdagent.protocol.json;
 
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Routes;
+import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.RecordComponent;
@@ -11,6 +14,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -47,7 +51,10 @@ final class Samples {
                     if (name.endsWith(CLASS_SUFFIX)) {
                         Class<?> type =
                                 Class.forName(PACKAGE + name.substring(0, name.length() - CLASS_SUFFIX.length()));
-                        if (type.isRecord()) {
+                        // A step is sent only as a NextStep.
+                        if (type.isRecord()
+                                && !Set.of(Step.class, Action.class, Place.class)
+                                        .contains(type.getNestHost())) {
                             messages.add(type.asSubclass(Record.class));
                         }
                     }

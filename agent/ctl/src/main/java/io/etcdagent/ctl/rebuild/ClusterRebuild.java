@@ -1,6 +1,7 @@
 package io.etcdagent.ctl.rebuild;
 
 import io.etcdagent.ctl.rebuild.RebuildResult.Status;
+import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -153,10 +154,11 @@ public final class ClusterRebuild {
                             Obstacle.of(
                                     host,
                                     "The agent on " + host.name() + " cannot describe its data.",
-                                    new NextStep(
+                                    NextStep.here(
                                             "To see why",
-                                            "etcd-agentctl operations "
-                                                    + entry.getValue().id())),
+                                            Call.of(
+                                                    Call.Kind.SHOW_OPERATION,
+                                                    entry.getValue().id()))),
                             false);
                 }
                 if (data.details() == null) {

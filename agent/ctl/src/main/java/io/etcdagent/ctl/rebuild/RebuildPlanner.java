@@ -1,11 +1,14 @@
 package io.etcdagent.ctl.rebuild;
 
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
@@ -120,8 +123,11 @@ public final class RebuildPlanner {
                 first,
                 "The hosts are in different clusters: " + hosts + ".",
                 unfinished
-                        ? new NextStep("To finish the joins of the earlier restore first", "etcd-agentctl rebuild")
-                        : NextStep.findCause()));
+                        ? NextStep.forUnit(
+                                Place.WHOLE_CLUSTER,
+                                "To finish the joins of the earlier restore first",
+                                Operate.of(OperationKind.REBUILD))
+                        : NextStep.findCause().on(Place.WHOLE_CLUSTER)));
     }
 
     /**

@@ -9,11 +9,11 @@ import io.etcdagent.ctl.rebuild.Candidate;
 import io.etcdagent.ctl.rebuild.RebuildPlan;
 import io.etcdagent.ctl.rebuild.RebuildResult;
 import io.etcdagent.ctl.rebuild.RebuildResult.Status;
-import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -23,7 +23,6 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Random;
@@ -294,8 +293,7 @@ class ClusterRebuildSimulationTest {
             for (SimulatedHost host : hosts) {
                 boolean advised = shell.health(host).stream()
                         .flatMap(report -> report.next().stream().limit(1))
-                        .anyMatch(
-                                step -> Objects.equals(step.command(), Steps.START.command()) && step.target() == null);
+                        .anyMatch(step -> step.is(Operate.START) && step.where().isHere());
                 if (advised
                         && (wiped.isEmpty()
                                 || host.data()

@@ -1,13 +1,16 @@
 package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.util.List;
 import java.util.Optional;
@@ -27,9 +30,8 @@ public record AgentProblems(
         RollbackDetector rollbacks) {
 
     /** Returns each problem with its remedy. Does not block. */
-    List<Notice> find(ClusterView view) {
+    List<Notice> find(ClusterView view, Spelling spelling) {
         Stream<Notice> setup = Stream.of(
-                        view.localMember().flatMap(identity::describeMismatch),
                         tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
                         listenerError.get(),
                         identity.findOutdatedPeerUrl(view).map(PeerUrlChange::describe))
@@ -37,7 +39,12 @@ public record AgentProblems(
                 .map(Notice::of);
         List<Notice> keys = invalidValues.describe(
                 EtcdctlCommand.of(view, identity.settings()),
-                rollbacks.essentialKeys(view.members().map(MemberList::members).orElse(List.of())));
-        return Stream.concat(setup, keys.stream()).toList();
+                rollbacks.essentialKeys(view.members().map(MemberList::members).orElse(List.of())),
+                spelling);
+        Stream<Notice> mismatch = view.localMember().flatMap(identity::describeMismatch).stream()
+                .map(message -> Notice.of(message).withNext(NextStep.here("To see both", ControlAgent.CHECK_CONFIG)));
+        return Stream.of(mismatch, setup, keys.stream())
+                .flatMap(notices -> notices)
+                .toList();
     }
 }

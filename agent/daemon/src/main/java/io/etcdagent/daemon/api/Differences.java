@@ -144,6 +144,6 @@ public final class Differences {
                         null,
                         "count",
                         "A host that was replaced or edited by hand loses such settings silently.",
-                        "Use the same settings on all hosts."));
+                        List.of(NextStep.manual("Use the same settings on all hosts."))));
     }
 }

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
@@ -38,7 +39,7 @@ import org.slf4j.LoggerFactory;
 public final class HealthApi implements AgentApi.Health {
 
     private static final Logger log = LoggerFactory.getLogger(HealthApi.class);
-    static final NextStep CHECK_HEALTH = new NextStep("To check the cluster", "etcd-agentctl health");
+    static final NextStep CHECK_HEALTH = NextStep.here("To check the cluster", Show.CAUSE);
 
     /** Longer than a health check with unreachable members, but shorter than the client's request timeout. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(8);

@@ -8,18 +8,20 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterAccess;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.resources.HealthChecks;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.MemberFinding;
 import io.etcdagent.protocol.NextStep;
@@ -53,7 +55,7 @@ public record HealthReports(
         OtherClusterDetector otherClusters,
         Operations operations,
         Rollouts rollouts,
-        ManualCommands commands,
+        Spelling spelling,
         Duration staleAfter) {
 
     /** Reports a health check with the last diagnosis that still holds, if any. */
@@ -68,7 +70,7 @@ public record HealthReports(
         Optional<StoredDisruption> record = cached.state() instanceof CachedDisruption.State.Present present
                 ? Optional.of(present.stored())
                 : Optional.empty();
-        List<Notice> problems = agentProblems.find(view);
+        List<Notice> problems = agentProblems.find(view, spelling);
         RolloutView rollout = rollouts.active().orElse(null);
 
         List<Reason> nodeReasons = new ArrayList<>();
@@ -77,8 +79,10 @@ public record HealthReports(
         boolean shutOut = diagnosis.isPresent() && view.quorum() == Quorum.UNKNOWN;
         problems.forEach(problem -> nodeReasons.add(
                 Reason.problem(ReasonKind.AGENT, problem.summary()).consequenceIf(shutOut)));
-        HealthChecks.imminentFailures(checks)
-                .forEach(message -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, message)));
+        List<CheckView> critical = checks.stream()
+                .filter(check -> check.state() == CheckState.CRITICAL)
+                .toList();
+        critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check.message())));
         HealthReport report = cluster.health()
                 .report(
                         observation,
@@ -105,6 +109,22 @@ public record HealthReports(
         warning.ifPresent(
                 message -> reasons.add(Reason.warning(ReasonKind.AGENT, message).consequenceIf(repeated)));
         List<MemberFinding> findings = findings(view);
+        List<NextStep> remedies = new ArrayList<>();
+        problems.forEach(problem -> remedies.addAll(problem.next()));
+
+        if (rollout == null) {
+            remedies.addAll(spelling.spell(
+                    FindingSteps.alignVersions(view, agentProblems.identity().settings())));
+        }
+        List<NextStep> steps =
+                new ArrayList<>(nextSteps(report, plan(observation, report, diagnosed), remedies, findings, rollout));
+        // A plan includes what the preflight has found.
+        boolean planned = !steps.isEmpty();
+        critical.stream()
+                .filter(check -> !(planned && check.id().equals(CheckView.PREFLIGHT)))
+                .flatMap(check -> check.steps().stream())
+                .forEach(step -> steps.add(step.optional()));
+        steps.addAll(stepsOf(pending));
         return new HealthReport(
                 report.verdict(),
                 report.cluster(),
@@ -123,7 +143,7 @@ public record HealthReports(
                                 differences.check(view).filter(check -> rollout == null).stream())
                         .flatMap(stream -> stream)
                         .toList(),
-                nextSteps(report, plan(observation, report, diagnosed), problems, findings, rollout));
+                steps);
     }
 
     private static Optional<Reason> toReason(Recommendation diagnosed) {
@@ -146,11 +166,11 @@ public record HealthReports(
                         finding.isWarning(view),
                         finding.isReported() ? finding.member().hex() : null,
                         finding.source().age().orElse(Duration.ZERO).toMillis(),
-                        FindingSteps.of(
+                        spelling.spell(FindingSteps.of(
                                 finding,
                                 view,
-                                commands,
-                                agentProblems.identity().settings())))
+                                spelling.supervisor(),
+                                agentProblems.identity().settings()))))
                 .toList();
     }
 
@@ -158,53 +178,58 @@ public record HealthReports(
     private Optional<String> coordinationWarning(PendingWork pending, HealthReport report) {
         Optional<String> warning = pending instanceof PendingWork.None || pending instanceof PendingWork.MemberUnknown
                 ? Optional.empty()
-                : Optional.of(toWarning(pending.notice()));
+                : Optional.of(
+                        new Notice(pending.notice().summary(), pending.notice().details(), List.of()).text());
         return report.cluster().verdict().isWorking() ? warning.or(rollouts::lastError) : warning;
     }
 
-    /** The notice also answers refused requests, where it may refer to the report of which it is now a part. */
-    static String toWarning(Notice notice) {
-        List<NextStep> steps = notice.next().stream()
-                .filter(step -> !step.equals(HealthApi.CHECK_HEALTH.withPurpose(step.purpose())))
+    /**
+     * Returns the steps of the pending work that the plan does not cover, as alternatives. The planner decides how a
+     * maintenance ends. The notice also answers refused requests, where it may refer to this very report.
+     */
+    static List<NextStep> stepsOf(PendingWork pending) {
+        if (pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance) {
+            return List.of();
+        }
+        return pending.notice().next().stream()
+                .filter(step -> !step.where().isHere() || !(step.is(Show.CAUSE) || step.is(Show.PROGRESS)))
+                .map(NextStep::optional)
                 .toList();
-        return new Notice(notice.summary(), notice.details(), steps).text();
     }
 
     private List<NextStep> plan(
             HealthObservation observation, HealthReport report, Optional<Recommendation> diagnosed) {
         if (diagnosed.isPresent()) {
-            return diagnosed.get().plan().steps();
+            return diagnosed.get().nextSteps();
         }
         return report.verdict() == Verdict.HEALTHY
                 ? List.of()
                 : diagnoses
                         .recommend(observation, operations.intent(), Optional.empty())
-                        .plan()
-                        .steps();
+                        .nextSteps();
     }
 
     /** The agent's own problems, the rollout and a warning get a step only if etcd needs none. */
     private static List<NextStep> nextSteps(
             HealthReport report,
             List<NextStep> plan,
-            List<Notice> problems,
+            List<NextStep> remedies,
             List<MemberFinding> findings,
             @Nullable RolloutView rollout) {
         if (report.node().stale()) {
             return List.of(
-                    new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"),
-                    new NextStep("To restart the agent", "systemctl restart etcd-agent"));
+                    NextStep.here("To read the agent's log", ControlAgent.LOG_TAIL),
+                    NextStep.here("To restart the agent", ControlAgent.RESTART));
         }
         if (!plan.isEmpty()) {
             return plan;
         }
-        List<NextStep> remedies =
-                problems.stream().flatMap(notice -> notice.next().stream()).toList();
+
         if (!remedies.isEmpty()) {
             return remedies;
         }
         if (rollout != null) {
-            return List.of(new NextStep("To see the rollout", "etcd-agentctl rollout"));
+            return List.of(NextStep.here("To see the rollout", Show.ROLLOUT));
         }
         return findings.stream()
                 .filter(finding -> finding.warning() && !finding.next().isEmpty())

@@ -143,21 +143,16 @@ public final class LockApi implements AgentApi.Locks {
                         "The database has reached its quota. Until all NOSPACE alarms are cleared, the cluster"
                                 + " rejects puts and new leases, so the restart lock is unavailable. Reads and"
                                 + " deletes still work, and no data was lost.",
-                        "Delete any unneeded keys. For the next step, run: etcd-agentctl health");
+                        "Delete any unneeded keys.");
             case "CORRUPT" ->
                 new AlarmView(
                         id,
                         name,
                         alarm.kind(),
                         "The member's data is inconsistent with the other members, so the cluster rejects writes.",
-                        "Do not disarm the alarm yet. For the next step, run: etcd-agentctl health");
+                        "Do not disarm the alarm yet.");
             default ->
-                new AlarmView(
-                        id,
-                        name,
-                        alarm.kind(),
-                        "Unrecognized alarm type.",
-                        "To see whether etcd accepts writes: etcd-agentctl health");
+                new AlarmView(id, name, alarm.kind(), "Unrecognized alarm type.", "Check whether etcd accepts writes.");
         };
     }
 

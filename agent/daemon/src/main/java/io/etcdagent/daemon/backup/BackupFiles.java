@@ -19,7 +19,9 @@ import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.PinnedPath;
 import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import io.etcdagent.systemd.Command;
@@ -169,9 +171,10 @@ public class BackupFiles {
     public Optional<String> blocker(long bytes) {
         String missingVolume = volumes.findMissing(List.of(directory)).orElse(null);
         if (missingVolume != null) {
-            return Optional.of(
-                    describeUnusableDirectory("its volume is not mounted. Run 'mount " + ShellWords.quote(missingVolume)
-                            + "'. " + volumes.forgetStep().text()));
+            return Optional.of(describeUnusableDirectory("its volume is not mounted. "
+                    + NextStep.join(List.of(
+                            NextStep.here("To mount it", new Shell("mount " + ShellWords.quote(missingVolume))),
+                            NextStep.here(Volumes.FORGET, volumes.forget())))));
         }
         try {
             SafeFiles.checkLinks(directory);
@@ -341,8 +344,7 @@ public class BackupFiles {
         } catch (SnapshotException e) {
             throw new SnapshotException(
                     "The snapshot of " + member.endpoint() + " is corrupt and was discarded: " + e.getMessage()
-                            + ". The member's database file may be corrupt too."
-                            + " To check it, see: etcd-agentctl db check --help",
+                            + ". The member's database file may be corrupt too.",
                     e);
         }
     }

@@ -32,6 +32,9 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
@@ -41,6 +44,8 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -173,7 +178,10 @@ public final class Backups implements AutoCloseable {
     private volatile @Nullable String lastError;
 
     /** Set while the latest backup on this node has a lower revision than an older one. */
-    private volatile @Nullable String revisionWarning;
+    private volatile @Nullable RevisionDrop revisionDrop;
+
+    /** A warning that the latest backup has a lower revision than the one of this name. */
+    private record RevisionDrop(String message, String higherBackup) {}
 
     /** Set when this node forces a backup after missing too many intervals. Cleared by its next regular backup. */
     private volatile @Nullable String scheduleWarning;
@@ -542,14 +550,11 @@ public final class Backups implements AutoCloseable {
         DataLoss loss = view.dataLoss();
         if (loss.members().containsKey(localNode.member())
                 && rank(view, Optional.empty()).isEmpty()) {
-            throw new SnapshotException(localNode.label() + " was rolled back and may lack acknowledged writes."
-                    + " To save its data anyway, run: etcd-agentctl snapshot FILE");
+            throw new SnapshotException(localNode.label() + " was rolled back and may lack acknowledged writes.");
         }
         if (view.localMember().filter(view::isDiverged).isPresent()) {
             throw new SnapshotException("The data of " + localNode.label()
-                    + " differs from that of the other members. Take the backup on one of their hosts."
-                    + " To save its data anyway, run: etcd-agentctl snapshot suspect-"
-                    + localNode.member().hex() + ".db");
+                    + " differs from that of the other members. Take the backup on one of their hosts.");
         }
         Backup backup;
         try {
@@ -575,25 +580,27 @@ public final class Backups implements AutoCloseable {
         scheduleWarning = null;
         timeWithoutBackup = Duration.ZERO;
         lastPollNanos = time.nanos();
-        revisionWarning =
-                describeRevisionDrop(backup, files.findHigherRevisions(backup)).orElse(null);
-        if (revisionWarning != null) {
-            log.warn("{}", revisionWarning);
-        }
+        revisionDrop =
+                findRevisionDrop(backup, files.findHigherRevisions(backup)).orElse(null);
+        revisionWarning().ifPresent(warning -> log.warn("{}", warning));
         hooks.scheduleAll();
         publish(localNode, backup, duration);
         return backup;
     }
 
-    private static Optional<String> describeRevisionDrop(Backup backup, List<Backup> higherRevisions) {
+    private Optional<String> revisionWarning() {
+        return Optional.ofNullable(revisionDrop).map(RevisionDrop::message);
+    }
+
+    private static Optional<RevisionDrop> findRevisionDrop(Backup backup, List<Backup> higherRevisions) {
         return higherRevisions.stream()
                 .max(Comparator.comparingLong(Backup::revision))
-                .map(highest -> "The cluster may have lost data: the new backup has revision " + backup.revision()
-                        + ", but " + highest.file() + " has revision " + highest.revision()
-                        + ". Backups with a higher revision are kept (" + higherRevisions.size()
-                        + "). "
-                        + Steps.dryRun(Steps.rebuild("To preview a restore", Optional.of(Path.of(highest.name()))))
-                                .text());
+                .map(highest -> new RevisionDrop(
+                        "The cluster may have lost data: the new backup has revision " + backup.revision()
+                                + ", but " + highest.file() + " has revision " + highest.revision()
+                                + ". Backups with a higher revision are kept (" + higherRevisions.size()
+                                + ").",
+                        highest.name()));
     }
 
     /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */
@@ -683,7 +690,7 @@ public final class Backups implements AutoCloseable {
         lastRequestedFile = backup.file();
         String message = "Created and verified " + backup.file() + " (" + FileSize.format(backup.bytes())
                 + ", revision " + backup.revision() + ").";
-        return revisionWarning == null ? message : message + " " + revisionWarning;
+        return message + revisionWarning().map(warning -> " " + warning).orElse("");
     }
 
     private String verifyAll() throws SnapshotException {
@@ -797,7 +804,12 @@ public final class Backups implements AutoCloseable {
                 ? "The disk of " + files.directory() + " is not responding."
                 : null;
         List<String> errors = Stream.of(
-                        diskError, blocker, lastError, hooks.lastError().orElse(null), revisionWarning, scheduleWarning)
+                        diskError,
+                        blocker,
+                        lastError,
+                        hooks.lastError().orElse(null),
+                        revisionWarning().orElse(null),
+                        scheduleWarning)
                 .filter(Objects::nonNull)
                 .toList();
         return errors.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", errors));
@@ -818,7 +830,7 @@ public final class Backups implements AutoCloseable {
     }
 
     /** Returns the health check for the age of the latest backup. Never blocks. */
-    public Optional<CheckView> check() {
+    public Optional<CheckView> check(Spelling spelling) {
         if (config.interval().isEmpty() && cachedBackup.latest().isEmpty() && backups.isEmpty()) {
             // Not a warning, because another tool may take the backups.
             return Optional.of(new CheckView(
@@ -829,7 +841,7 @@ public final class Backups implements AutoCloseable {
                     null,
                     "seconds",
                     BACKUP_RATIONALE,
-                    null));
+                    List.of()));
         }
         return status().map(status -> {
             double maxAgeSeconds = 2.0 * status.interval().toSeconds();
@@ -855,11 +867,18 @@ public final class Backups implements AutoCloseable {
                     maxAgeSeconds,
                     "seconds",
                     BACKUP_RATIONALE,
-                    degraded
-                            ? "To find the cause: journalctl -u etcd-agent -g '[Bb]ackup'; to create a backup now:"
-                                    + " etcd-agentctl backup now"
-                            : null);
+                    degraded ? spelling.spell(remedy()) : List.of());
         });
+    }
+
+    private List<Step> remedy() {
+        RevisionDrop drop = revisionDrop;
+        return drop != null
+                ? List.of(Steps.previewRebuild(
+                        Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(Path.of(drop.higherBackup()))))
+                : List.of(
+                        Step.here("To find the cause", new Shell("journalctl -u etcd-agent -g '[Bb]ackup'")),
+                        Step.here("To create a backup now", Call.of(Call.Kind.BACK_UP)));
     }
 
     @Override

@@ -16,6 +16,8 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.ReadAccess;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.PrintStream;
@@ -97,7 +99,7 @@ public record ConfigReport(
     }
 
     /** Returns a copy with the preflight findings added. */
-    public ConfigReport withPreflight(PreflightReport preflight) {
+    public ConfigReport withPreflight(PreflightReport preflight, Spelling spelling) {
         // A warning about a file is left out if the preflight reports that file.
         List<ConfigProblem> others = problems.stream()
                 .filter(problem -> problem.blocking()
@@ -106,7 +108,10 @@ public record ConfigReport(
                 .toList();
         return new ConfigReport(values, errors, config, discoveryResult, others)
                 .withProblems(preflight.findings().stream()
-                        .map(finding -> new ConfigProblem(finding.blocksRestart(), finding.message(), finding.remedy()))
+                        .map(finding -> new ConfigProblem(
+                                finding.blocksRestart(),
+                                finding.message(),
+                                NextStep.join(spelling.spell(finding.nextSteps()))))
                         .toList());
     }
 

@@ -267,7 +267,7 @@ final class CrashRecovery {
         return disruptionRecord.read().filter(record -> node.owns(record.disruption()));
     }
 
-    private static PendingWork pendingWorkWithoutRecord(
+    private PendingWork pendingWorkWithoutRecord(
             LocalNode node, @Nullable OperationCheckpoint running, CoordinationException readError) {
         if (running == null) {
             // There is no known pending work. Any request to stop a member will encounter the same read error and fail
@@ -346,15 +346,15 @@ final class CrashRecovery {
         }
     }
 
-    private static PendingWork pendingExternalStop(String memberLabel) {
+    private PendingWork pendingExternalStop(String memberLabel) {
         return new PendingWork.Maintenance(Notice.of(memberLabel + " was stopped externally before it became healthy.")
                 .withDetail("No other member can be stopped until this one is started.")
-                .withNext(Steps.START));
+                .withNext(unit.spelling().spell(Steps.START)));
     }
 
     private PendingWork holdDown(String memberLabel, String reason) {
         timer.disarm();
-        return new PendingWork.Maintenance(OperationRun.holdDownNotice(memberLabel, List.of(reason)));
+        return new PendingWork.Maintenance(OperationRun.holdDownNotice(memberLabel, List.of(reason), unit.spelling()));
     }
 
     /**
@@ -406,7 +406,8 @@ final class CrashRecovery {
             // If a previous stop keeps the member down, a start request must be accepted, because the quorum may depend
             // on this member.
             return replacement.keepsMemberDown()
-                    ? new PendingWork.Maintenance(notice.withNext(Steps.START))
+                    ? new PendingWork.Maintenance(
+                            notice.withNext(unit.spelling().spell(Steps.START)))
                     : new PendingWork.MemberUnhealthy(notice);
         }
     }
@@ -497,7 +498,8 @@ final class CrashRecovery {
             return complete(state, true);
         }
         if (idle == null || !idle.isActive()) {
-            return new PendingWork.Maintenance(notice.withNext(Steps.START), /* guarded= */ true);
+            return new PendingWork.Maintenance(
+                    notice.withNext(unit.spelling().spell(Steps.START)), /* guarded= */ true);
         }
         List<GateView> failedGates = lifecycle
                 .newResumedStart(state.node(), state.running(), timer, new LoggingListener())
@@ -540,7 +542,8 @@ final class CrashRecovery {
         if (stop == null) {
             Disruption disruption = Objects.requireNonNull(state.disruption());
             return pendingMaintenance(
-                    disruption, Notice.of(disruption.describe()).withNext(Steps.START));
+                    disruption,
+                    Notice.of(disruption.describe()).withNext(unit.spelling().spell(Steps.START)));
         }
         if (stop.phase() == Phase.STOP) {
             store.tryWrite(stop.withPhase(Phase.STOPPED));
@@ -580,16 +583,16 @@ final class CrashRecovery {
                         : notice);
     }
 
-    private static Notice describeStop(String memberLabel, OperationCheckpoint stop) {
+    private Notice describeStop(String memberLabel, OperationCheckpoint stop) {
         if (stop.isStopForRebuild()) {
             return Notice.of(
                     memberLabel + " has been stopped for a restore or rebuild since " + stop.startedAt() + ".");
         }
         Notice notice = stop.kind().isMaintenanceStop()
                 ? Notice.of(memberLabel + " has been stopped for maintenance since " + stop.startedAt() + ".")
-                        .withNext(Steps.START)
+                        .withNext(unit.spelling().spell(Steps.START))
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
-                        .withNext(Steps.RELEASE_REBOOT_LOCK);
+                        .withNext(unit.spelling().spell(Steps.RELEASE_REBOOT_LOCK));
         return notice.withDetail("Operation " + stop.operationId() + " was requested by " + stop.requestedBy()
                 + (stop.reason().isEmpty() ? "" : " (reason: " + stop.reason() + ")") + ".");
     }
@@ -641,7 +644,7 @@ final class CrashRecovery {
             return new PendingWork.MemberUnhealthy(
                     Notice.of(label + " is not healthy yet. The agent retries a failed start by itself.")
                             .withDetail(Gate.summary(failedGates))
-                            .withNext(Steps.AWAIT_AGENT));
+                            .withNext(unit.spelling().spell(Steps.AWAIT_AGENT)));
         }
         if (readUnitState().filter(this::isStoppedExternally).isPresent()) {
             return pendingExternalStop(label);

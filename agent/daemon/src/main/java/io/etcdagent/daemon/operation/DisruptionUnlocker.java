@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -67,7 +68,7 @@ public final class DisruptionUnlocker {
             throw refusal(Notice.of("The disruption record belongs to operation " + disruption.operation() + ", not to "
                             + operationId + ".")
                     .withDetail(disruption.describe())
-                    .withNext("To see the record", "etcd-agentctl lock"));
+                    .withNext(NextStep.here("To see the record", Show.LOCK)));
         }
         LocalNode node = localEtcd.node().orElse(null);
         boolean local = node != null && node.isOriginOf(disruption);
@@ -81,7 +82,7 @@ public final class DisruptionUnlocker {
                 Notice notice = Notice.of("Unlock refused: the record belongs to the agent on " + label
                                 + ", whose operation may still be in progress.")
                         .withNext(UnlockRequest.step(operationId, disruption.host()))
-                        .withNext(UnlockRequest.forceStep(operationId, disruption.host()));
+                        .withNext(localEtcd.spelling().spell(UnlockRequest.forceStep(operationId, disruption.host())));
                 throw refusal(notice);
             }
             refuseIfStillDisrupted(disruption, label);
@@ -118,7 +119,7 @@ public final class DisruptionUnlocker {
     private void refuseIfStillDisrupted(Disruption disruption, String label) throws RequestRefusedException {
         if (disruption.kind().isMaintenanceStop()) {
             throw refusal(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
-                    .withNext(Steps.START));
+                    .withNext(localEtcd.spelling().spell(Steps.START)));
         }
         if (disruption.kind() == OperationKind.REBOOT_LOCK
                 && operations.pendingWork() instanceof PendingWork.Maintenance maintenance) {
@@ -149,7 +150,7 @@ public final class DisruptionUnlocker {
                     disruption.isDefragmentation()
                             ? notice.withDetail("The member does not respond until its defragmentation has finished.")
                                     .withNext(NextStep.findCause())
-                            : notice.withNext(Steps.START));
+                            : notice.withNext(localEtcd.spelling().spell(Steps.START)));
         }
     }
 }

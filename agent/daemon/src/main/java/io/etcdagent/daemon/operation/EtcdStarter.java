@@ -33,7 +33,7 @@ public final class EtcdStarter {
         StartVerdict verdict = StartSafety.judge(runPreflight(), Optional.empty());
         // Starting an active unit is always safe: it only cancels a stop job that is still queued in systemd.
         if (!verdict.safe() && !unit.state().isActive()) {
-            throw new UnsafeStartException(PreflightGate.checkStart(verdict));
+            throw new UnsafeStartException(PreflightGate.checkStart(verdict, localEtcd.spelling()));
         }
         unit.start();
     }

@@ -3,6 +3,8 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
@@ -29,9 +31,10 @@ final class FileOperationStore implements OperationStore {
             Notice notice = Notice.of("Cannot read the checkpoint " + file.path() + ": " + e.getMessage())
                     .withDetail(
                             "Operations on this node are blocked until the file is moved aside and the agent is restarted.")
-                    .withNext(
+                    .withNext(NextStep.here(
                             "To move it aside",
-                            "mv " + ShellWords.quote(file.path()) + " " + ShellWords.quote(file.path() + ".corrupt"));
+                            new Shell("mv " + ShellWords.quote(file.path()) + " "
+                                    + ShellWords.quote(file.path() + ".corrupt"))));
             throw new OperationStoreException(notice, e);
         }
     }

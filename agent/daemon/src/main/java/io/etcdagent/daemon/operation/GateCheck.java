@@ -13,10 +13,12 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -64,7 +66,7 @@ public final class GateCheck {
         try {
             // The jobs that the guard permits are run by other programs, but only a start ends their maintenance.
             boolean guarded = (kind == OperationKind.GUARD || kind == OperationKind.REBOOT_LOCK)
-                    && !localEtcd.unit().manualCommands().isStaticPod();
+                    && localEtcd.spelling().supervisor() == Supervisor.SYSTEMD;
             if (!kind.leavesEtcdRunning() && !guarded) {
                 localEtcd.unit().checkControl();
             }
@@ -73,13 +75,11 @@ public final class GateCheck {
             return Optional.of(
                     e.kind() == UnitException.Kind.UNMANAGED
                             ? GateView.fail(
-                                    GateId.UNIT_STATE,
-                                    e.getMessage() + ".",
-                                    NextStep.manual("See " + ManualCommands.KUBEADM_GUIDE))
+                                    GateId.UNIT_STATE, e.getMessage() + ".", NextStep.manual("See " + Runbook.KUBEADM))
                             : GateView.fail(
                                     GateId.UNIT_STATE,
                                     "The agent cannot stop or start etcd: " + e.getMessage() + ".",
-                                    new NextStep("To repair the helper", Systemctl.HELPER_REPAIR_COMMAND)));
+                                    NextStep.here("To repair the helper", new Shell(Systemctl.HELPER_REPAIR_COMMAND))));
         }
     }
 
@@ -89,7 +89,7 @@ public final class GateCheck {
         List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));
         gates.add(PeerConnectivityGate.check(input.cluster(), stage.overrides()));
         if (stage.request().kind() == OperationKind.RESTART && !stage.recordWritten()) {
-            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides()));
+            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides(), localEtcd.spelling()));
         }
         checkBoundUnits(stage).ifPresent(gates::add);
         return gates;
@@ -133,7 +133,7 @@ public final class GateCheck {
                 localEtcd.configuredMember(),
                 Optional.ofNullable(stage.run()).map(run -> run.node().member()),
                 stage.request().allowOutage(),
-                localEtcd.unit().manualCommands());
+                localEtcd.spelling());
     }
 
     public LockState readLock(GateStage stage) {

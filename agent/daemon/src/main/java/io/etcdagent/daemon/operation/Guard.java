@@ -23,6 +23,10 @@ import io.etcdagent.daemon.observation.cluster.HealthMonitor;
 import io.etcdagent.daemon.operation.GuardPolicy.Action;
 import io.etcdagent.daemon.operation.GuardPolicy.LockStatus;
 import io.etcdagent.daemon.operation.GuardPolicy.Ruling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
@@ -372,11 +376,14 @@ public final class Guard {
     }
 
     private Notice describeBlockedJob(Job job, String outcome, String reason) {
-        String bypass = localEtcd.unit().manualCommands().bypassingGuard(job == Job.RESTART ? "restart" : "stop");
+        Control bypass = job == Job.RESTART ? Control.RESTART_BYPASSING_GUARD : Control.STOP_BYPASSING_GUARD;
         return Notice.of("The " + describe(job) + " " + outcome)
                 .withDetail(reason)
-                .withNext("To see how to resolve this", "etcd-agentctl health")
-                .withNext(new NextStep("To bypass the guard and risk an outage", bypass).optional());
+                .withNext(NextStep.here("To see how to resolve this", Show.CAUSE))
+                .withNext(localEtcd
+                        .spelling()
+                        .here("To bypass the guard and risk an outage", bypass)
+                        .optional());
     }
 
     private String describe(Job job) {
@@ -399,20 +406,20 @@ public final class Guard {
             return check(
                     CheckState.WARNING,
                     notice.summary() + " " + describeCause(notice),
-                    "Fix the cause, then repeat the command. For details: etcd-agentctl gates");
+                    NextStep.here("Fix the cause, then repeat the command. For details", Show.GATES));
         }
-        if (localEtcd.unit().manualCommands().isStaticPod()) {
-            return check(CheckState.OK, "There is no guard for a static pod.", null);
+        if (localEtcd.spelling().supervisor() == Supervisor.KUBELET) {
+            return check(CheckState.OK, "There is no guard for a static pod.");
         }
         return localEtcd.unit().isGuarded()
-                ? check(CheckState.OK, "The guard is enabled.", null)
+                ? check(CheckState.OK, "The guard is enabled.")
                 : check(
                         CheckState.OK,
                         "The guard is not enabled.",
-                        "To enable it: systemctl enable --now etcd-agent-guard");
+                        NextStep.here("To enable it", new Shell("systemctl enable --now etcd-agent-guard")));
     }
 
-    private static CheckView check(CheckState state, String message, @Nullable String remedy) {
+    private static CheckView check(CheckState state, String message, NextStep... remedy) {
         return new CheckView(
                 CHECK_ID,
                 state,
@@ -421,6 +428,6 @@ public final class Guard {
                 null,
                 "count",
                 "Without the guard, restarts by other programs and reboots stop etcd without the restart lock.",
-                remedy);
+                List.of(remedy));
     }
 }

@@ -12,6 +12,8 @@ import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Etcdctl;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -25,7 +27,7 @@ public final class LocalEtcd {
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
     private final Supplier<List<URI>> listenUrls;
-    private final Function<Optional<URI>, String> etcdctl;
+    private final Function<Optional<URI>, Etcdctl> etcdctl;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
@@ -38,7 +40,7 @@ public final class LocalEtcd {
             EtcdConnections connections,
             Supplier<URI> endpoint,
             Supplier<List<URI>> listenUrls,
-            Function<Optional<URI>, String> etcdctl,
+            Function<Optional<URI>, Etcdctl> etcdctl,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Supplier<Optional<ConfiguredMember>> configuredMember,
@@ -62,6 +64,10 @@ public final class LocalEtcd {
         return unit;
     }
 
+    public Spelling spelling() {
+        return unit.spelling();
+    }
+
     public EtcdConnection connection() {
         return connections.get(endpoint());
     }
@@ -76,8 +82,8 @@ public final class LocalEtcd {
         return listenUrls.get();
     }
 
-    /** Returns the start of an etcdctl command for one endpoint, or else for the voters that served at the last check. */
-    public String etcdctl(Optional<URI> memberEndpoint) {
+    /** Returns an etcdctl command for one endpoint, or else for the voters that served at the last check. */
+    public Etcdctl etcdctl(Optional<URI> memberEndpoint) {
         return etcdctl.apply(memberEndpoint);
     }
 

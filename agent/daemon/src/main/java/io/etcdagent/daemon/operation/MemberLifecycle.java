@@ -15,6 +15,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.resources.PeerStreams;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -171,7 +172,7 @@ public final class MemberLifecycle {
                 expectation(checkpoint),
                 Duration.ofMillis(checkpoint == null ? 0 : checkpoint.settleMillis()),
                 checkpoint == null ? Set.of() : GateId.findAll(checkpoint.overrides()),
-                localEtcd.unit().manualCommands(),
+                localEtcd.spelling(),
                 time::nanos);
     }
 
@@ -223,7 +224,9 @@ public final class MemberLifecycle {
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
                     .withNext(NextStep.findCause())
-                    .withNext(new NextStep("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer")
+                    .withNext(NextStep.here(
+                                    "To take over manually",
+                                    new Shell("systemctl stop etcd-agent etcd-agent-rescue.timer"))
                             .optional());
             return OperationResult.unfinished(notice).withGates(failedGates);
         }
@@ -253,7 +256,7 @@ public final class MemberLifecycle {
     }
 
     private OperationResult holdDown(OperationRun run, UnsafeStartException cause, List<String> priorFailures) {
-        OperationResult result = run.holdDown(cause, priorFailures);
+        OperationResult result = run.holdDown(cause, priorFailures, localEtcd.spelling());
         // The result's next steps are planned from the latest health check, which may be older than the stop.
         observer.observe();
         return result;

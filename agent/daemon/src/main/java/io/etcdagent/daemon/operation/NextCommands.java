@@ -1,13 +1,15 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 
 /** The next steps that several results and refusals share. */
 final class NextCommands {
 
-    static final NextStep STATUS = new NextStep("To check the progress", "etcd-agentctl health");
-    static final NextStep LIST_OPERATIONS = new NextStep("To list the operations", "etcd-agentctl operations");
-    static final NextStep AGENT_LOG = new NextStep("To read the agent's log", "journalctl -u etcd-agent");
+    static final NextStep STATUS = NextStep.here("To check the progress", Show.PROGRESS);
+    static final NextStep LIST_OPERATIONS = NextStep.here("To list the operations", Show.OPERATIONS);
+    static final NextStep AGENT_LOG = NextStep.here("To read the agent's log", ControlAgent.LOG);
 
     private NextCommands() {}
 }

@@ -4,8 +4,10 @@ import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.Optional;
 
@@ -77,5 +79,10 @@ public abstract class Operation {
             // The gates report this error.
             return Optional.empty();
         }
+    }
+
+    /** Returns a step as it is spelled for this host. */
+    protected final NextStep spell(Step step) {
+        return localEtcd.spelling().spell(step);
     }
 }

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
@@ -192,7 +193,9 @@ public final class OperationHistory implements AutoCloseable {
             return OperationResult.of(
                     OperationState.FAILED,
                     Notice.of(name + " was interrupted by an agent restart, and its result is unknown.")
-                            .withNext("To read its log", "journalctl -u etcd-agent | grep " + operation.id()));
+                            .withNext(NextStep.here(
+                                    "To read its log",
+                                    new Shell("journalctl -u etcd-agent | grep " + operation.id()))));
         }
         String interruption =
                 "The agent was restarted in phase " + checkpoint.phase().wireName();

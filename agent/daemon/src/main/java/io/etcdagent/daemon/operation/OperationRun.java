@@ -16,6 +16,7 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -356,20 +357,20 @@ public final class OperationRun {
     }
 
     /** Ends the operation with etcd down, because starting it is unsafe. The disruption record is kept. */
-    OperationResult holdDown(UnsafeStartException cause, List<String> priorFailures) {
+    OperationResult holdDown(UnsafeStartException cause, List<String> priorFailures, Spelling spelling) {
         checkpoint = checkpoint.withPhase(Phase.START).withHoldDownReason(cause.getMessage());
         store.tryWrite(checkpoint);
         timerRenewal.disarm();
         advanceRecord(Phase.START);
-        return OperationResult.unfinished(holdDownNotice(node.label(), priorFailures))
+        return OperationResult.unfinished(holdDownNotice(node.label(), priorFailures, spelling))
                 .withGates(List.of(cause.gate()));
     }
 
-    static Notice holdDownNotice(String memberLabel, List<String> causes) {
+    static Notice holdDownNotice(String memberLabel, List<String> causes, Spelling spelling) {
         return Notice.of(memberLabel + " was left stopped because it is unsafe to start.")
                 .withDetails(causes)
                 .withDetail("No other member can be stopped until this one is started.")
-                .withNext(Steps.START.withPurpose("After fixing the cause"));
+                .withNext(spelling.spell(Steps.START.withPurpose("After fixing the cause")));
     }
 
     // The disruption record

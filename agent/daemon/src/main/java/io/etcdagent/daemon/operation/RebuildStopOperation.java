@@ -59,9 +59,9 @@ public final class RebuildStopOperation extends Operation {
             return OperationResult.of(
                     OperationState.SUCCEEDED,
                     Notice.of(run.node().memberName() + " is stopped for a rebuild.")
-                            .withNext(Steps.START
+                            .withNext(spell(Steps.START
                                     .withPurpose("To go on with its old data instead")
-                                    .optional()));
+                                    .optional())));
         } catch (OperationAbortedException e) {
             // Only the client knows whether it is safe to go back, so the inhibitor stays until it releases this host.
             return run.undo(e).withEtcdDown(OperationKind.STOP, "etcd may be stopped, or kept from starting.");

@@ -2,9 +2,11 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Step;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -73,7 +75,7 @@ public final class RestartOperation extends Operation {
         }
         return Optional.of(pending.error()
                 .map(error -> OperationAbortedException.failed(
-                                error.asCauseOf("Cannot determine whether a restart is required."))
+                                withWayOut(error).asCauseOf("Cannot determine whether a restart is required."))
                         .toResult(OperationKind.RESTART))
                 .orElseGet(() -> skipped(pending.describe())));
     }
@@ -81,5 +83,9 @@ public final class RestartOperation extends Operation {
     private static OperationResult skipped(String reason) {
         return OperationResult.skipped(Notice.of("Restart skipped. " + OperationKind.RESTART.noChangeMessage())
                 .withDetail(reason));
+    }
+
+    private Notice withWayOut(Notice error) {
+        return error.next().isEmpty() ? error.withNext(spell(Step.here("To restart anyway", Operate.RESTART))) : error;
     }
 }

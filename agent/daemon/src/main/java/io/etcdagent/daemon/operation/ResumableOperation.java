@@ -42,7 +42,7 @@ public abstract class ResumableOperation extends Operation {
         }
         services.coordination().store().write(checkpoint.afterUndo(OperationState.FAILED));
         log.warn(
-                "Operation {} on member {} ended without changing anything. To retry, run: etcd-agentctl {}",
+                "Operation {} on member {} ended without changing anything. The {} can be repeated",
                 run.id(),
                 checkpoint.memberId(),
                 checkpoint.kind().wireName());
@@ -61,7 +61,8 @@ public abstract class ResumableOperation extends Operation {
                         .withEtcdDown(run.request().kind(), "etcd was stopped and has not been restarted.");
                 return result.withNotice(result.notice()
                         .withDetail("Cannot start etcd safely: " + e.getMessage())
-                        .withNext(Steps.START.withPurpose("After fixing the cause")));
+                        .withNext(e.gate().next())
+                        .withNext(spell(Steps.START.withPurpose("After fixing the cause"))));
             } catch (UnitException e) {
                 // systemd may still stop the unit. Crash recovery retries the start and completes the undo.
                 return reason.toResult(run.request().kind())

@@ -16,8 +16,10 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -398,7 +400,7 @@ public final class SafeStop {
         if (lifecycle.mayBeListening()) {
             Notice notice = Notice.of(run.request().kind().displayName() + " failed: etcd did not stop with its unit.")
                     .withDetail(cause.getMessage())
-                    .withNext("To find the process", "ss -ltnp");
+                    .withNext(NextStep.here("To find the process", new Shell("ss -ltnp")));
             throw OperationAbortedException.incomplete(notice, List.of());
         }
     }

@@ -73,7 +73,8 @@ public final class StartOperation extends Operation {
                     .ifPresent(source -> gates.add(RestoreGates.notRebuilt(
                             source,
                             observer.observeCluster(),
-                            GateStage.withoutLock(run).overrides())));
+                            GateStage.withoutLock(run).overrides(),
+                            localEtcd.spelling())));
         } catch (IOException e) {
             gates.add(GateView.fail(
                     GateId.NOT_REBUILT, "Cannot read the start inhibitor: " + FileErrors.describe(e) + "."));
@@ -84,7 +85,7 @@ public final class StartOperation extends Operation {
     private GateView checkPreflight(HealthObservation observation) {
         // The data may have been exchanged while etcd was down, and only its whole log shows how it differs.
         Examination examination = Examination.of(services.advisor().assess(observation));
-        GateView gate = PreflightGate.checkStart(lifecycle.starter().judgeRequest(examination));
+        GateView gate = PreflightGate.checkStart(lifecycle.starter().judgeRequest(examination), localEtcd.spelling());
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive()
                 ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.").withSkipped(true)

@@ -25,8 +25,8 @@ public final class StopOperation extends Operation {
             stop.awaitGates();
             // Preflight findings are only warnings here, because the operator may be stopping etcd to fix them.
             for (PreflightFinding finding : localEtcd.runPreflight().restartBlockers()) {
-                run.reportProgress(
-                        "warning: " + finding.message() + " Before you start etcd again: " + finding.remedy());
+                run.reportProgress("warning: " + finding.message()
+                        + (finding.remedy().isEmpty() ? "" : " Before you start etcd again: " + finding.remedy()));
             }
             stop.transferLeadership();
             run.recordInvocationId();
@@ -45,7 +45,7 @@ public final class StopOperation extends Operation {
                     OperationState.SUCCEEDED,
                     Notice.of(run.node().label() + " is stopped for maintenance.")
                             .withDetail("No other member can be stopped until this one is started.")
-                            .withNext(Steps.START));
+                            .withNext(spell(Steps.START)));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {

@@ -18,9 +18,9 @@ public final class UnsafeStartException extends Exception {
         return gate;
     }
 
-    /** Returns the cause, followed by the remedy. */
+    /** Returns the cause, followed by the manual remedy. The gate has the commands. */
     @Override
     public String getMessage() {
-        return gate.evidence() + " " + String.join(" ", gate.advice());
+        return gate.evidence() + (gate.remedy() == null ? "" : " " + gate.remedy());
     }
 }

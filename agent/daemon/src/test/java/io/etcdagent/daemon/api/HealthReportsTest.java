@@ -5,6 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -36,15 +39,15 @@ class HealthReportsTest {
     }
 
     @Test
-    void toWarning_stepsThatRunHealth_keepsOnlyThoseForOtherHosts() {
+    void stepsOf_stepsThatRunHealth_keepsOnlyThoseForOtherHosts() {
         Notice notice = Notice.of("The start failed.")
                 .withNext(NextStep.findCause())
                 .withNext(NextStep.findCause().on("host2"))
-                .withNext("To retry", "etcd-agentctl start");
+                .withNext(ClusterFixture.SPELLING.here("To retry", Operate.START));
 
         assertEquals(
-                "The start failed. To find the cause, run on host2: etcd-agentctl health; To retry: etcd-agentctl start",
-                HealthReports.toWarning(notice));
+                "To find the cause, run on host2: etcd-agentctl health. To retry: etcd-agentctl start",
+                NextStep.join(HealthReports.stepsOf(new PendingWork.MemberUnhealthy(notice))));
     }
 
     @Test

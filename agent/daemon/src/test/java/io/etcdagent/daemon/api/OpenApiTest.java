@@ -8,6 +8,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.OpenApiSpec.Node;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Router.Route;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.WireEnum;
 import java.io.IOException;
 import java.lang.reflect.ParameterizedType;
@@ -160,7 +163,10 @@ class OpenApiTest {
                     types.add(type);
                 }
             }
-            return types.stream();
+            // A step is sent only as a NextStep.
+            return types.stream()
+                    .filter(type ->
+                            !Set.of(Step.class, Action.class, Place.class).contains(type.getNestHost()));
         } catch (IOException | ClassNotFoundException e) {
             throw new AssertionError(e);
         }

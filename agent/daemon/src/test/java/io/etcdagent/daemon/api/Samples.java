@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
@@ -27,6 +28,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
@@ -74,7 +76,7 @@ public final class Samples {
                     LOG_LINE,
                     List.of("The directory is empty."),
                     List.of(
-                            new NextStep("To replace it", "etcd-agentctl recover")
+                            NextStep.forUnit(Place.HERE, "To replace it", Operate.RECOVER)
                                     .on("host1")
                                     .optional(),
                             NextStep.manual("Check the disk.")),

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.Credentials;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
@@ -79,7 +80,7 @@ public final class TestEngine {
                 connections,
                 fixture::endpoint,
                 List::of,
-                endpoint -> "etcdctl",
+                endpoint -> EtcdctlCommand.of(List.of(), Optional.empty()),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),

@@ -103,8 +103,12 @@ class AdviceSimulationTest {
 
         /** Runs the first command that diagnose suggests, and returns it without etcdctl's environment. */
         private String followAdvice(SimulatedHost host) {
-            String line = advice(host).get(0);
-            Shell.Output output = shell.run(host, line);
+            NextStep step = run(host, "diagnose", Outcome.SUCCEEDED).stream()
+                    .filter(next -> !next.isManual())
+                    .findFirst()
+                    .orElseThrow();
+            String line = String.valueOf(step.command());
+            Shell.Output output = shell.run(host, step);
             assertEquals(Outcome.SUCCEEDED, output.outcome(), line + ": " + output.summary());
             fixture.settle();
             return line.replaceAll("ETCDCTL_\\S+ ", "");

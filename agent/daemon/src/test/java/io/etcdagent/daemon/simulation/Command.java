@@ -4,7 +4,7 @@ import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.UnlockRequest;
 
-/** A simple shell command that the product prints, as parsed by {@link CommandParser}. */
+/** What an {@link Invocation} does. */
 public sealed interface Command {
 
     /** Returns whether the command can change the state of a host or of the cluster. */

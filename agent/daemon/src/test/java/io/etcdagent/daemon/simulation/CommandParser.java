@@ -1,36 +1,26 @@
 package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.simulation.Command.Report;
-import io.etcdagent.daemon.simulation.Command.Systemctl;
 import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.UnlockRequest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
-import java.util.Set;
-import java.util.regex.Matcher;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Parses the command lines that the product prints. An etcd-agentctl test verifies that the resulting requests match
- * those that the real client sends.
+ * Parses the commands that a scenario types. Those that the product suggests are {@linkplain Invocation#of(NextStep)
+ * values}. An etcd-agentctl test verifies that the resulting requests match those that the real client sends.
  */
 public final class CommandParser {
 
-    private static final Pattern WORD = Pattern.compile("'([^']*)'|(;|&&)|([^\\s;']+)");
-    private static final Pattern ASSIGNMENT = Pattern.compile("[A-Z_]+=.*");
-    private static final Set<String> INFORMATIONAL_PROGRAMS =
-            Set.of("journalctl", "findmnt", "df", "dmesg", "ss", "ip", "uptime", "etcd-agent", "etcd", "curl", "ls");
-
-    /**
-     * One command of a command line.
-     *
-     * @param requiresSuccess whether it follows {@code &&}, and so runs only if the previous command has succeeded
-     */
-    public record Part(String text, Command command, boolean requiresSuccess) {}
+    private static final Pattern WORD = Pattern.compile("'([^']*)'|[^\\s']+");
 
     private final String line;
 
@@ -46,60 +36,31 @@ public final class CommandParser {
      *
      * @throws IllegalArgumentException if the line has an unknown command or option
      */
-    public static List<Part> parse(String line) {
+    public static Invocation parse(String line) {
         CommandParser parser = new CommandParser(line);
-        List<Part> parts = new ArrayList<>();
-        boolean requiresSuccess = false;
-        int start = 0;
-        for (Matcher matcher = WORD.matcher(line); matcher.find(); ) {
-            if (matcher.group(2) == null) {
-                parser.words.add(Objects.requireNonNullElse(matcher.group(1), matcher.group()));
-            } else {
-                parts.add(new Part(
-                        line.substring(start, matcher.start()).strip(), parser.parseCommand(), requiresSuccess));
-                start = matcher.end();
-                requiresSuccess = matcher.group().equals("&&");
-            }
+        WORD.matcher(line)
+                .results()
+                .forEach(word -> parser.words.add(Objects.requireNonNullElse(word.group(1), word.group())));
+        String program = parser.next();
+        if (program.equals("etcdctl")) {
+            return Invocation.of(new ActionView(ActionView.ETCDCTL, "", parser.words, null));
         }
-        parts.add(new Part(line.substring(start).strip(), parser.parseCommand(), requiresSuccess));
-        return parts;
-    }
-
-    private Command parseCommand() {
-        while (ASSIGNMENT.matcher(words.get(0)).matches()) {
-            words.remove(0);
-        }
-        String program = next();
-        Command command = switch (program) {
-            case "etcd-agentctl" -> parseAgentCtl();
-            case "systemctl" -> parseSystemctl();
-            case "etcdctl" -> parseEtcdctl();
-            default -> {
-                require(INFORMATIONAL_PROGRAMS.contains(program));
-                yield Report.OTHER;
-            }
-        };
-        require(command == Report.OTHER || words.isEmpty());
-        words.clear();
-        return command;
+        parser.require(program.equals(Action.Ctl.PROGRAM));
+        Command command = parser.parseAgentCtl();
+        parser.require(command == Report.OTHER || parser.words.isEmpty());
+        return new Invocation(line, command, Optional.empty());
     }
 
     private Command parseAgentCtl() {
-        if (flag("--help")) {
-            return Report.OTHER;
-        }
+
         return switch (next()) {
             case "health" -> Report.HEALTH;
             case "diagnose" -> Report.DIAGNOSE;
             case "gates" -> Report.GATES;
             case "lock" -> Report.LOCK;
-            case "members", "operations", "wal", "db" -> Report.OTHER;
-            case "rollout" -> {
-                require(words.isEmpty());
-                yield Report.OTHER;
-            }
+
             case "backup" -> flag("now") ? new Command.Backup() : Report.OTHER;
-            case "alarms" -> flag("clear") ? confirmed(request(OperationKind.CLEAR_ALARM)) : Report.OTHER;
+            case "alarms" -> flag("clear") ? operation(request(OperationKind.CLEAR_ALARM)) : Report.OTHER;
             case "cancel" -> new Command.Cancel(next());
             case "unlock" ->
                 words.isEmpty()
@@ -108,21 +69,21 @@ public final class CommandParser {
             case "accept-rollback" ->
                 new Command.AcceptRollback(new AcceptRollbackRequest(option("--reason"), acceptLoss()));
             case "restart" ->
-                immediate(request(OperationKind.RESTART)
+                operation(request(OperationKind.RESTART)
                         .withHook(flag("--reboot") ? OperationRequest.REBOOT : null)
                         .withIfRequired(flag("--if-required")));
-            case "stop" -> immediate(request(OperationKind.STOP));
-            case "start" -> immediate(request(OperationKind.START));
-            case "defragment" -> immediate(request(OperationKind.DEFRAGMENT));
-            case "recover" -> confirmed(request(OperationKind.RECOVER));
-            case "leave" -> confirmed(request(OperationKind.LEAVE));
-            case "remove" -> confirmed(request(OperationKind.REMOVE).withMember(next()));
+            case "stop" -> operation(request(OperationKind.STOP));
+            case "start" -> operation(request(OperationKind.START));
+            case "defragment" -> operation(request(OperationKind.DEFRAGMENT));
+            case "recover" -> operation(request(OperationKind.RECOVER));
+            case "leave" -> operation(request(OperationKind.LEAVE));
+            case "remove" -> operation(request(OperationKind.REMOVE).withMember(next()));
             case "join" ->
-                confirmed(request(OperationKind.JOIN)
+                operation(request(OperationKind.JOIN)
                         .withMember(option("--replace"))
                         .withEndpoint(next()));
-            case "restore" -> immediate(request(OperationKind.REBUILD).withBackup(next()));
-            case "rebuild" -> immediate(request(OperationKind.REBUILD).withBackup(option("--backup")));
+            case "restore" -> operation(request(OperationKind.REBUILD).withBackup(next()));
+            case "rebuild" -> operation(request(OperationKind.REBUILD).withBackup(option("--backup")));
             default -> throw unknownCommand();
         };
     }
@@ -150,50 +111,8 @@ public final class CommandParser {
         return names.isEmpty() ? null : names;
     }
 
-    private static Command immediate(OperationRequest request) {
-        return new Command.Operation(request, false);
-    }
-
-    private Command confirmed(OperationRequest request) {
-        return new Command.Operation(request, !flag("--yes") && request.acceptLoss() == null && !request.dryRun());
-    }
-
-    private Command parseSystemctl() {
-        flag("--no-block");
-        flag("--job-mode=ignore-requirements");
-        flag("--job-mode=ignore-dependencies");
-        String verb = next();
-        if (Set.of("status", "cat", "show").contains(verb)) {
-            return Report.OTHER;
-        }
-        return switch (verb + " " + next()) {
-            case "start etcd.service" -> Systemctl.START_ETCD;
-            case "stop etcd.service" -> Systemctl.STOP_ETCD;
-            case "restart etcd.service" -> Systemctl.RESTART_ETCD;
-            case "enable etcd.service" -> Systemctl.ENABLE_ETCD;
-            case "start etcd-agent" -> Systemctl.START_AGENT;
-            case "restart etcd-agent" -> Systemctl.RESTART_AGENT;
-            default -> throw unknownCommand();
-        };
-    }
-
-    private Command parseEtcdctl() {
-        if (words.contains("endpoint")) {
-            return Report.OTHER;
-        }
-        if (flag("defrag")) {
-            option("--command-timeout");
-            return new Command.Defragment();
-        }
-        return switch (next() + " " + next()) {
-            case "member list" -> Report.OTHER;
-            case "alarm disarm" -> new Command.DisarmAlarms();
-            case "member remove" -> new Command.RemoveMember(next());
-            case "member update" ->
-                new Command.UpdateMember(next(), words.remove(0).replace("--peer-urls=", ""));
-            case "member promote" -> new Command.PromoteMember(next());
-            default -> throw unknownCommand();
-        };
+    private Command operation(OperationRequest request) {
+        return Invocation.operation(request, flag("--yes"));
     }
 
     private String next() {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -341,10 +342,11 @@ final class DisasterSchedule {
     /** Runs the member update that {@code diagnose} suggests, if any. */
     private void applyPeerUrl(SimulatedHost host) {
         shell.run(host, "etcd-agentctl diagnose").steps().stream()
-                .map(NextStep::command)
-                .filter(command -> command != null && command.contains("etcdctl member update"))
+                .filter(step -> Objects.requireNonNull(step.actions()).stream()
+                        .anyMatch(action -> action.type().equals(ActionView.ETCDCTL)
+                                && action.arguments().contains("update")))
                 .findFirst()
-                .ifPresent(command -> shell.run(host, command));
+                .ifPresent(step -> shell.run(host, step));
     }
 
     private void startRollout(SimulatedHost host, RolloutKind kind) {
@@ -438,7 +440,12 @@ final class DisasterSchedule {
             String lastCommand =
                     steps.isEmpty() ? null : steps.get(steps.size() - 1).command();
             if (retries && lastCommand != null && lastCommand.startsWith(line) && !lastCommand.contains("--force")) {
-                shell.run(host, lastCommand);
+                NextStep last = steps.get(steps.size() - 1);
+                if (Invocation.of(last).size() == 1) {
+                    shell.run(host, lastCommand);
+                } else {
+                    shell.run(host, last);
+                }
             }
         });
     }
@@ -615,7 +622,7 @@ final class DisasterSchedule {
             host.installVersion(version);
             Shell.Output output = shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
             // A changed peer URL blocks the restart, although the cluster is healthy.
-            if (output.steps().contains(Steps.SHOW_PEER_URL_UPDATE)) {
+            if (output.steps().contains(host.unit().spelling().spell(Steps.SHOW_PEER_URL_UPDATE))) {
                 applyPeerUrl(host);
             }
         }

@@ -1,8 +1,11 @@
 package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.HealthReport;
@@ -10,11 +13,15 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
 import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -76,6 +83,41 @@ class FirstScreenSimulationTest {
                 .map(NextStep::command)
                 .filter(Objects::nonNull)
                 .toList();
+    }
+
+    @Test
+    void remove_leaveOfOldHost_isNotForHostThatAnswers() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.host3.unit().stopManually();
+            cluster.sleep(Duration.ofMinutes(1));
+
+            List<NextStep> steps = cluster.shell
+                    .run(cluster.host1, "etcd-agentctl remove host3 --yes")
+                    .steps();
+
+            NextStep leave = steps.get(steps.size() - 1);
+            assertEquals("etcd-agentctl leave", leave.command());
+            assertNotNull(leave.target(), leave::text);
+        });
+    }
+
+    @Test
+    void rolloutWithoutAgent_startsAgentOnThatHost() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.host3.powerOff();
+            cluster.sleep(Duration.ofMinutes(2));
+            RolloutRequest request = RolloutRequest.of(RolloutKind.RESTART).withDryRun(true);
+
+            RolloutView plan = cluster.host1
+                    .call(api -> api.rollouts().startRollout(request, Optional.empty(), new Caller("op", Role.OPERATE)))
+                    .orElseThrow();
+
+            String steps = NextStep.join(
+                    plan.gates().stream().flatMap(gate -> gate.next().stream()).toList());
+            assertTrue(steps.contains("run on host3: systemctl start etcd-agent"), steps);
+        });
     }
 
     @Test

@@ -4,7 +4,9 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
 import java.util.List;
 import java.util.Optional;
@@ -18,7 +20,8 @@ public final class RetryNextSteps {
     private RetryNextSteps() {}
 
     /** Returns the retry, or empty if a failed gate offers no option. */
-    public static Optional<NextStep> find(String line, List<GateView> gates) {
+    public static Optional<NextStep> find(Invocation refused, List<GateView> gates) {
+        String line = refused.text();
         StringBuilder command = new StringBuilder(line.replace(" --dry-run", ""));
         Optional<Condition> condition = Optional.empty();
         for (GateView gate : gates) {
@@ -46,9 +49,22 @@ public final class RetryNextSteps {
             }
         }
         if (command.indexOf(RetryOption.OVERRIDE) >= 0 && !line.contains("--reason")) {
-            command.append(" --reason 'confirmed by the operator'");
+            command.append(" --reason confirmed");
         }
-        NextStep step = new NextStep("To proceed", command.toString());
-        return Optional.of(condition.map(step::onlyIf).orElse(step));
+        // The operator types this line.
+        Command typed = CommandParser.parse(command.toString()).command();
+        List<String> words = List.of(command.toString().split(" ", -1));
+        ActionView action = new ActionView(
+                ActionView.CTL,
+                words.get(1),
+                words.subList(1, words.size()),
+                typed instanceof Command.Operation operation ? operation.request() : null);
+        return Optional.of(new NextStep(
+                "To proceed",
+                command.toString(),
+                null,
+                condition.orElse(null),
+                Place.Kind.HERE.wireName(),
+                List.of(action)));
     }
 }

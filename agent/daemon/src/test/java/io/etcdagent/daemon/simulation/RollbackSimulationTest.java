@@ -78,9 +78,7 @@ class RollbackSimulationTest {
         /** Runs the step on each host that it names. */
         private void runOnTargets(NextStep step) {
             List<String> names = Objects.requireNonNull(step.target()).names();
-            fixture.hosts.stream()
-                    .filter(host -> names.contains(host.name()))
-                    .forEach(host -> shell.run(host, Objects.requireNonNull(step.command())));
+            fixture.hosts.stream().filter(host -> names.contains(host.name())).forEach(host -> shell.run(host, step));
             fixture.settle();
         }
 
@@ -261,11 +259,11 @@ class RollbackSimulationTest {
     void advice_voteCannotEraseWrites_isPlainStart() {
         simulate(3, cluster -> {
             cluster.stop(cluster.host1);
-            assertEquals(List.of(Steps.START), cluster.advice(cluster.host1));
+            assertEquals(List.of(cluster.host1.unit().spelling().spell(Steps.START)), cluster.advice(cluster.host1));
         });
         simulate(2, cluster -> {
             cluster.fixture.hosts.forEach(cluster::stop);
-            assertEquals(List.of(Steps.START), cluster.advice(cluster.host1));
+            assertEquals(List.of(cluster.host1.unit().spelling().spell(Steps.START)), cluster.advice(cluster.host1));
         });
     }
 

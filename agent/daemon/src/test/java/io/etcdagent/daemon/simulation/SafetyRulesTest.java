@@ -255,7 +255,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/GateCheck",
-                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides()));",
+                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides(), localEtcd.spelling()));",
                             "")),
             new Rule(
                     "a harmful start is refused",
@@ -331,7 +331,7 @@ class SafetyRulesTest {
                     new Mutation(
                             "decision/advice/RepairPlanner",
                             "rebuild(\"Only if a majority of the members is permanently lost\")",
-                            "List.<NextStep>of()")),
+                            "List.<Step>of()")),
 
             // The restart lock.
             new Rule(

@@ -34,15 +34,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /** Runs command lines on the simulated hosts. Like etcd-agentctl, it reaches an agent only through its API. */
 final class Shell {
 
     private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
-    private static final Pattern FIRST_ENDPOINT = Pattern.compile("ETCDCTL_ENDPOINTS=([^, ]+)");
+
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration AGENT_RESTART_TIME = Duration.ofSeconds(10);
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
@@ -100,13 +98,22 @@ final class Shell {
         return etcd;
     }
 
-    /** Runs a command line, answers its prompts, and returns the output of its last command. */
-    Output run(SimulatedHost host, String line) {
-        scheduler.record(host.name(), "$", line);
+    /** Runs a typed command, and answers its prompts. */
+    Output run(SimulatedHost host, String typed) {
+        return run(host, typed, List.of(CommandParser.parse(typed)));
+    }
+
+    /** Runs the actions of a step until one fails, and returns the output of the last. */
+    Output run(SimulatedHost host, NextStep step) {
+        return run(host, String.valueOf(step.command()), Invocation.of(step));
+    }
+
+    private Output run(SimulatedHost host, String text, List<Invocation> parts) {
+        scheduler.record(host.name(), "$", text);
         Output output = Output.succeeded("", List.of());
-        for (CommandParser.Part part : CommandParser.parse(line)) {
-            if (!part.requiresSuccess() || output.outcome() == Outcome.SUCCEEDED) {
-                output = run(host, part.text(), part.command());
+        for (Invocation part : parts) {
+            if (output.outcome() == Outcome.SUCCEEDED) {
+                output = run(host, part, part.command());
             }
         }
         scheduler.record(host.name(), ">", output.outcome(), output.summary());
@@ -128,31 +135,31 @@ final class Shell {
                 + report.node().verdict().wireName() + " " + report.node().reasons();
     }
 
-    private Output run(SimulatedHost host, String line, Command command) {
+    private Output run(SimulatedHost host, Invocation invocation, Command command) {
         if (command instanceof Report report) {
-            return attempt(line, () -> report(host, report));
+            return attempt(invocation, () -> report(host, report));
         }
         if (command instanceof Command.Operation operation && operation.requiresConfirmation()) {
-            return attempt(line, () -> runIfConfirmed(host, line, operation.request()));
+            return attempt(invocation, () -> runIfConfirmed(host, invocation, operation.request()));
         }
         OutcomeListener outcomeListener = listener.beforeCommand(host, command);
-        Output output = attempt(line, () -> execute(host, line, command));
+        Output output = attempt(invocation, () -> execute(host, invocation, command));
         outcomeListener.onOutcome(output.outcome());
         return output;
     }
 
-    private static Output attempt(String line, Action action) {
+    private static Output attempt(Invocation invocation, Action action) {
         try {
             return action.run();
         } catch (ApiException e) {
             Problem problem = e.problem();
             return format(
                     Outcome.REFUSED,
-                    line,
+                    invocation,
                     Objects.requireNonNullElse(problem.notice(), Notice.of(problem.detail())),
                     Objects.requireNonNullElse(problem.gates(), List.of()));
         } catch (RequestRefusedException e) {
-            return format(Outcome.REFUSED, line, e.notice(), e.failedGates());
+            return format(Outcome.REFUSED, invocation, e.notice(), e.failedGates());
         } catch (EtcdException e) {
             return new Output(Outcome.FAILED, e.getMessage(), List.of());
         } catch (AgentUnreachableException e) {
@@ -160,15 +167,16 @@ final class Shell {
         }
     }
 
-    private static Output format(Outcome outcome, String line, Notice notice, List<GateView> gates) {
+    private static Output format(Outcome outcome, Invocation invocation, Notice notice, List<GateView> gates) {
         List<GateView> causes = GateView.rootCauses(gates).stream()
                 .filter(gate -> !gate.passed())
                 .toList();
         List<NextStep> steps = new ArrayList<>();
         causes.forEach(gate -> steps.addAll(gate.next()));
         steps.addAll(notice.next());
-        Optional<NextStep> retry =
-                outcome == Outcome.REFUSED && !causes.isEmpty() ? RetryNextSteps.find(line, gates) : Optional.empty();
+        Optional<NextStep> retry = outcome == Outcome.REFUSED && !causes.isEmpty()
+                ? RetryNextSteps.find(invocation, gates)
+                : Optional.empty();
         retry.ifPresent(steps::add);
         String summary = notice.summary() + " " + String.join(" ", notice.details())
                 + causes.stream()
@@ -204,7 +212,7 @@ final class Shell {
             case GATES ->
                 format(
                         Outcome.SUCCEEDED,
-                        "",
+                        CommandParser.parse("etcd-agentctl gates"),
                         Notice.of("Gates:"),
                         call(host, api -> api.health().gates()).gates());
             case LOCK, UNLOCK_OPTIONS -> {
@@ -219,22 +227,22 @@ final class Shell {
     }
 
     /** Shows the plan and confirms it.  */
-    private Output runIfConfirmed(SimulatedHost host, String line, OperationRequest request)
+    private Output runIfConfirmed(SimulatedHost host, Invocation invocation, OperationRequest request)
             throws ApiException, RequestRefusedException, AgentUnreachableException {
         OperationView plan = runOperation(host, request.withDryRun(true));
         if (plan.state() != OperationState.SUCCEEDED || plan.skipped()) {
-            Output output = format(line, plan);
+            Output output = format(invocation, plan);
             listener.beforeCommand(host, new Command.Operation(request.withDryRun(true), false))
                     .onOutcome(output.outcome());
             return output;
         }
-        return run(host, line, new Command.Operation(request.withCluster(plan.targetCluster()), false));
+        return run(host, invocation, new Command.Operation(request.withCluster(plan.targetCluster()), false));
     }
 
-    private Output execute(SimulatedHost host, String line, Command command)
+    private Output execute(SimulatedHost host, Invocation invocation, Command command)
             throws ApiException, RequestRefusedException, EtcdException, AgentUnreachableException {
         if (command instanceof Command.Operation operation) {
-            return format(line, runOperation(host, operation.request()));
+            return format(invocation, runOperation(host, operation.request()));
         }
         if (command instanceof Command.AcceptRollback accept) {
             AcceptedRollback result = call(
@@ -254,15 +262,16 @@ final class Shell {
         } else if (command instanceof Command.Cancel cancel) {
             call(host, api -> api.operations().cancel(cancel.operation(), OPERATOR));
         } else if (command instanceof Command.RemoveMember remove) {
-            etcdctl(host, line).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
+            etcdctl(host, invocation).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
         } else if (command instanceof Command.Defragment) {
-            etcdctl(host, line).defragment(FOLLOW_TIMEOUT);
+            etcdctl(host, invocation).defragment(FOLLOW_TIMEOUT);
         } else if (command instanceof Command.DisarmAlarms) {
-            disarmAlarms(host, etcdctl(host, line));
+            disarmAlarms(host, etcdctl(host, invocation));
         } else if (command instanceof Command.UpdateMember update) {
-            etcdctl(host, line).updateMember(MemberId.parse(update.id()), URI.create(update.peerUrl()), CALL_TIMEOUT);
+            etcdctl(host, invocation)
+                    .updateMember(MemberId.parse(update.id()), URI.create(update.peerUrl()), CALL_TIMEOUT);
         } else if (command instanceof Command.PromoteMember promote) {
-            etcdctl(host, line).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
+            etcdctl(host, invocation).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
         } else {
             systemctl(host, (Systemctl) command);
         }
@@ -308,7 +317,7 @@ final class Shell {
         return operation;
     }
 
-    private static Output format(String line, OperationView operation) {
+    private static Output format(Invocation invocation, OperationView operation) {
         Outcome outcome = switch (operation.state()) {
             case SUCCEEDED -> Outcome.SUCCEEDED;
             case REFUSED -> Outcome.REFUSED;
@@ -317,7 +326,7 @@ final class Shell {
         };
         return format(
                 outcome,
-                line,
+                invocation,
                 Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message())),
                 operation.gates());
     }
@@ -333,11 +342,13 @@ final class Shell {
         return new Output(succeeded ? Outcome.SUCCEEDED : Outcome.FAILED, String.valueOf(task), List.of());
     }
 
-    /** Connects to the endpoint in the line, to a member that the host's agent reports as healthy, or else to the local one. */
-    private SimulatedConnection etcdctl(SimulatedHost host, String line) {
-        Matcher printed = FIRST_ENDPOINT.matcher(line);
-        if (printed.find()) {
-            return connect(host, printed.group(1));
+    /**
+     * Connects to the endpoint of the command, to a member that the host's agent reports as healthy, or else to the
+     * local one.
+     */
+    private SimulatedConnection etcdctl(SimulatedHost host, Invocation invocation) {
+        if (invocation.endpoint().isPresent()) {
+            return connect(host, invocation.endpoint().get());
         }
         String endpoint = health(host).stream()
                 .flatMap(report -> report.members().stream())

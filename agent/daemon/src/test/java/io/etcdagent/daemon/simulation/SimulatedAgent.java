@@ -41,7 +41,7 @@ final class SimulatedAgent {
         AgentConfig config = platform.loadConfig().config().orElseThrow();
         SimulatedUnit unit = host.unit();
         Agent.Host agentHost = new Agent.Host(
-                new NodeIdentity(host.name(), "1", unit.name(), "systemd", unit.manualCommands()),
+                new NodeIdentity(host.name(), "1", unit.name(), "systemd", unit.spelling()),
                 unit,
                 host.hooks(),
                 newBackupHooks(),

@@ -2,11 +2,13 @@ package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.simulation.Shell.Output;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
@@ -27,8 +29,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * A simulated operator that runs {@code health} on every host, and then runs only the suggested commands, verbatim and
- * on the specified hosts. It ignores the description of each step.
+ * A simulated operator that runs {@code health} on every host, and then runs only the actions of the suggested steps,
+ * at their places. It reads no purpose, and parses no command line.
  *
  * <p>It takes a conditional step only if the condition is true in the simulated world, never takes an optional one, and
  * starts over with {@code health} after each change. It waits before it accepts a loss, then takes the step that keeps
@@ -101,13 +103,18 @@ final class SimulatedOperator {
      */
     private record Task(
             Optional<SimulatedHost> host,
-            String line,
+            NextStep step,
             Optional<Condition> condition,
             int cost,
             boolean first,
             List<Task> preparation) {
+        /** Returns the command line, which names the task in the transcript and among the attempts. */
+        String line() {
+            return String.valueOf(step.command());
+        }
+
         String key() {
-            return host.map(SimulatedHost::name).orElse("new host") + "$ " + line
+            return host.map(SimulatedHost::name).orElse("new host") + "$ " + line()
                     + (preparation.isEmpty() ? "" : " (after a stop)");
         }
 
@@ -288,7 +295,7 @@ final class SimulatedOperator {
                 .isPresent()) {
             observer.beforeRebuild(keptWrites(task));
         }
-        Output output = shell.run(host, task.line());
+        Output output = shell.run(host, task.step());
         log(host.name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
 
         return output;
@@ -364,9 +371,7 @@ final class SimulatedOperator {
     }
 
     private static List<Command> commands(Task task) {
-        return CommandParser.parse(task.line()).stream()
-                .map(CommandParser.Part::command)
-                .toList();
+        return Invocation.of(task.step()).stream().map(Invocation::command).toList();
     }
 
     private void recordChange(Task task) throws RepairFailedException {
@@ -447,22 +452,22 @@ final class SimulatedOperator {
 
     private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps, boolean isPlan) {
         List<Task> result = new ArrayList<>();
-        for (NextStep step : steps) {
-            String line = step.command();
-            if (line != null && step.condition() != Condition.OTHER) {
+        for (int index = 0; index < steps.size(); index++) {
+            NextStep step = steps.get(index);
+            if (!step.isManual() && step.condition() != Condition.OTHER) {
                 Optional<Condition> condition = Optional.ofNullable(step.condition());
                 int cost = condition
                         .map(value -> value == Condition.HOST_LOST ? 1 : LOSS_COST)
                         .orElse(0);
-                boolean first = isPlan && (step.equals(steps.get(0)) || condition.isEmpty());
+                boolean first = isPlan && (index == 0 || condition.isEmpty());
                 List<Task> preparation = result.stream()
-                        .filter(task -> !task.line().equals(line)
+                        .filter(task -> !step.is(Control.STOP)
                                 && step.condition() == Condition.QUORUM_LOST
                                 && task.condition().equals(condition)
                                 && task.isStop())
                         .toList();
                 targets(origin, step)
-                        .forEach(host -> result.add(new Task(host, line, condition, cost, first, preparation)));
+                        .forEach(host -> result.add(new Task(host, step, condition, cost, first, preparation)));
             }
         }
         result.removeAll(
@@ -471,25 +476,26 @@ final class SimulatedOperator {
     }
 
     private List<Optional<SimulatedHost>> targets(SimulatedHost origin, NextStep step) {
-        NextStep.Target target = step.target();
-        if (target == null) {
-            return List.of(Optional.of(origin));
-        }
-        Stream<SimulatedHost> hosts = switch (target.scope()) {
-            case NAMED ->
-                target.names().stream()
-                        .map(name -> inventory
-                                .find(name)
-                                .orElseThrow(() -> new IllegalStateException("unknown host in: " + step.text())));
+        Place place = step.where();
+        Stream<SimulatedHost> hosts = switch (place.kind()) {
+            case HERE, NAMED, WHOLE_CLUSTER ->
+                place.hosts().isEmpty()
+                        ? Stream.of(origin)
+                        : place.hosts().stream()
+                                .map(name -> inventory
+                                        .find(name)
+                                        .orElseThrow(
+                                                () -> new IllegalStateException("unknown host in: " + step.text())));
             case OTHER_HOSTS -> reports.keySet().stream().filter(host -> host != origin);
             case HEALTHY_HOST ->
                 reports.entrySet().stream()
                         .filter(entry -> entry.getValue().node().verdict() != Verdict.UNAVAILABLE)
                         .map(Map.Entry::getKey)
                         .limit(1);
-            case NEW_HOST -> Stream.empty();
+            case EVERY_HOST -> reports.keySet().stream();
+            case NEW_HOST, OPERATOR_CHOOSES, HOST_LIST -> Stream.empty();
         };
-        return target.scope() == NextStep.Scope.NEW_HOST
+        return place.equals(Place.NEW_HOST)
                 ? List.of(Optional.empty())
                 : hosts.map(Optional::of).toList();
     }

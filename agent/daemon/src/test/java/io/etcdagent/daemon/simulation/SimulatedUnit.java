@@ -3,7 +3,6 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.decision.nextstart.EtcdProcessInfo;
 import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -12,6 +11,8 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.simulation.EtcdNode.Phase;
 import io.etcdagent.daemon.simulation.filesystem.Content;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
@@ -453,8 +454,8 @@ final class SimulatedUnit implements EtcdUnit {
     }
 
     @Override
-    public ManualCommands manualCommands() {
-        return ManualCommands.systemd(name());
+    public Spelling spelling() {
+        return new UnitSpelling(name());
     }
 
     @Override

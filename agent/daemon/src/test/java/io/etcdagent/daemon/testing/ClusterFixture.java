@@ -12,7 +12,6 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.TlsFailure;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -28,6 +27,8 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Claim;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -50,7 +51,7 @@ public final class ClusterFixture {
 
     public static final ClusterId CLUSTER_ID = new ClusterId(0xcdf8181182ce1aL);
     public static final long COMMIT_INDEX = 50_000;
-    public static final ManualCommands MANUAL_COMMANDS = ManualCommands.systemd("etcd-main.service");
+    public static final Spelling SPELLING = new UnitSpelling("etcd-main.service");
 
     /** A member and the status that it reports. */
     private static final class MemberState {
@@ -344,7 +345,8 @@ public final class ClusterFixture {
 
     /** Makes the etcd at one or both ends report the link between two members as lost. */
     public ClusterFixture disconnected(int first, int second, int reportingEnds) {
-        return finding(Finding.of(Symptom.DISCONNECTED, id(first), List.of(id(second)), new Detail.ReportingEnds(reportingEnds)));
+        return finding(Finding.of(
+                Symptom.DISCONNECTED, id(first), List.of(id(second)), new Detail.ReportingEnds(reportingEnds)));
     }
 
     /** Makes new connections from m1 to the peer ports of these members fail. */
@@ -460,12 +462,11 @@ public final class ClusterFixture {
     }
 
     public GateInput stopContext() {
-        return new GateInput(observation(), lock, record, configured, expectedMember, allowOutage, MANUAL_COMMANDS);
+        return new GateInput(observation(), lock, record, configured, expectedMember, allowOutage, SPELLING);
     }
 
     public RecoverGates.RecoverContext recoverContext() {
-        return new RecoverGates.RecoverContext(
-                observation(), lock, record, configured, joinSupport, data, MANUAL_COMMANDS);
+        return new RecoverGates.RecoverContext(observation(), lock, record, configured, joinSupport, data, SPELLING);
     }
 
     public ClusterView cluster() {

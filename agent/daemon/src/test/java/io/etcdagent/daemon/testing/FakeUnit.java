@@ -3,12 +3,13 @@ package io.etcdagent.daemon.testing;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -40,7 +41,8 @@ public class FakeUnit implements EtcdUnit {
 
     /** Returns a unit state without errors. */
     public static UnitState state(ActiveState activeState, String invocationId) {
-        return new UnitState(activeState, "running", Optional.of(invocationId), Optional.empty(), 42, ServiceResult.SUCCESS, 0, 0);
+        return new UnitState(
+                activeState, "running", Optional.of(invocationId), Optional.empty(), 42, ServiceResult.SUCCESS, 0, 0);
     }
 
     /** Returns the preflight report for the next start. */
@@ -61,8 +63,8 @@ public class FakeUnit implements EtcdUnit {
     }
 
     @Override
-    public ManualCommands manualCommands() {
-        return ManualCommands.systemd(name());
+    public Spelling spelling() {
+        return new UnitSpelling(name());
     }
 
     @Override

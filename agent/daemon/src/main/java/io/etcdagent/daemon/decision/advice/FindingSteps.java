@@ -1,19 +1,31 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.resources.HealthChecks;
+import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.SearchLog;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.net.URI;
 import java.util.Comparator;
 import java.util.List;
@@ -21,18 +33,18 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Spells the remedy for a {@link Finding}. Every command comes from here, never from the agent that reported it. */
+/** Has the remedy for a {@link Finding}. Every command comes from here, never from the agent that reported it. */
 public final class FindingSteps {
 
     private final Finding finding;
     private final ClusterView cluster;
-    private final ManualCommands commands;
+    private final Supervisor supervisor;
     private final Optional<LocalMember> config;
 
-    private FindingSteps(Finding finding, ClusterView cluster, ManualCommands commands, Optional<LocalMember> config) {
+    private FindingSteps(Finding finding, ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
         this.finding = finding;
         this.cluster = cluster;
-        this.commands = commands;
+        this.supervisor = supervisor;
         this.config = config;
     }
 
@@ -41,166 +53,182 @@ public final class FindingSteps {
      *
      * @param config etcd's settings on this host, if they are readable
      */
-    public static List<NextStep> of(
-            Finding finding, ClusterView cluster, ManualCommands commands, Optional<LocalMember> config) {
-        List<NextStep> steps = new FindingSteps(finding, cluster, commands, config).steps();
-        return commands.isStaticPod()
-                ? steps.stream().map(StaticPodSteps::withEtcdctl).toList()
-                : steps;
+    public static List<Step> of(
+            Finding finding, ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
+        return new FindingSteps(finding, cluster, supervisor, config).steps();
+    }
+
+    /**
+     * Returns the step for a downgrade that is still enabled, or for members of different versions, if there is either.
+     */
+    public static List<Step> alignVersions(ClusterView cluster, Optional<LocalMember> config) {
+        if (cluster.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
+            return List.of(Step.here(
+                            "Unless the members are being downgraded",
+                            EtcdctlCommand.of(cluster, config).with("downgrade", "cancel"))
+                    .optional());
+        }
+        return cluster.statuses().map(MemberStatus::version).distinct().count() > 1
+                ? List.of(
+                        Step.here("To bring all members to one version", StartRollout.upgrade("VERSION", "HOOK", true))
+                                .optional())
+                : List.of();
+    }
+
+    /** Returns the action of a plan if other hosts can recommend it from that alone, and otherwise {@code NONE}. */
+    public static RepairAction publishedAction(Plan plan) {
+        // The alternative to a start is a warning against it.
+        boolean plain = !plan.steps().isEmpty()
+                && (plan.action() != RepairAction.START || plan.steps().size() == 1)
+                && of(plan.action()).filter(plan.steps().get(0)::doesSameAs).isPresent();
+        return plain ? plan.action() : RepairAction.NONE;
     }
 
     /** Returns the step of an action that another host can recommend, because its command has no arguments. */
-    public static Optional<NextStep> of(RepairAction action) {
+    private static Optional<Step> of(RepairAction action) {
         return switch (action) {
             case START -> Optional.of(Steps.START);
             case RECOVER -> Optional.of(Steps.RECOVER);
-            case STOP ->
-                Optional.of(new NextStep(Steps.RECOVER.purpose(), "etcd-agentctl stop && " + Steps.RECOVER.command()));
+            case STOP -> Optional.of(Steps.STOP_AND_RECOVER);
             default -> Optional.empty();
         };
     }
 
-    private List<NextStep> steps() {
+    private List<Step> steps() {
         return switch (finding.symptom()) {
-            case DOWN ->
-                List.of(there(of(finding.action()).orElse(NextStep.findCause().withPurpose("To see the fix"))));
+            case DOWN -> List.of(there(of(finding.action()).orElse(Step.FIND_CAUSE.withPurpose("To see the fix"))));
             case UNLISTED ->
-                List.of(NextStep.findCause()
+                List.of(Step.FIND_CAUSE
                         .withPurpose("To add it again, or to retire it")
                         .on(finding.source().host().stream().toList())
                         .optional());
-            case FROZEN -> List.of(there("To resume it", commands.resume()));
+            case FROZEN -> List.of(there("To resume it", Control.RESUME));
             case DISK_HUNG ->
-                List.of(there("etcd resumes when its disk does. To see the kernel's errors", "dmesg -T | tail -50"));
-            case DIVERGED -> List.of(there(NextStep.findCause().withPurpose("To see how to replace its data")));
+                List.of(there(
+                        "etcd resumes when its disk does. To see the kernel's errors",
+                        new Shell("dmesg -T | tail -50")));
+            case DIVERGED -> List.of(there(Step.FIND_CAUSE.withPurpose("To see how to replace its data")));
             case DIVERGED_WITHOUT_MAJORITY -> saveAndCompare();
             case CLIENT_URL_MISMATCH, CLIENT_URL_LOOPBACK, PEER_URL_MISMATCH ->
                 List.of(there(
-                        "Correct the setting, and restart etcd. To see where it is set", "etcd-agent --check-config"));
-            case CHANGED -> List.of(there(NextStep.findCause().withPurpose("To see the change and etcd's error")));
+                        "Correct the setting, and restart etcd. To see where it is set", ControlAgent.CHECK_CONFIG));
+            case CHANGED -> List.of(there(Step.FIND_CAUSE.withPurpose("To see the change and etcd's error")));
             case REJECTS_CONNECTIONS ->
-                List.of(there("Correct the side that connects. To see its address", commands.searchLog("rejected")));
-            case REPEATED_WARNING -> List.of(there("To read etcd's log", commands.log()));
+                List.of(there("Correct the side that connects. To see its address", new SearchLog("rejected")));
+            case REPEATED_WARNING -> List.of(there("To read etcd's log", Control.LOG));
             case FAILING_REQUESTS ->
-                List.of(NextStep.manual("Find the client that logs this error, and correct its requests"));
-            case CLOCK_SKEW -> List.of(there("To check the time synchronization", "timedatectl"));
+                List.of(Step.manual("Find the client that logs this error, and correct its requests"));
+            case CLOCK_SKEW -> List.of(there("To check the time synchronization", new Shell("timedatectl")));
             case PACKET_LOSS ->
                 moveLeaderAnd(at(
                         List.of(finding.member()),
-                        new NextStep(
+                        Step.here(
                                 "Repair the link. To measure it",
-                                "for host in " + peerHosts() + "; do ping -c 20 $host; done")));
+                                new Shell("for host in " + peerHosts() + "; do ping -c 20 $host; done"))));
             case LARGE_PACKETS_LOST ->
                 List.of(at(
                         List.of(finding.member()),
-                        new NextStep(
+                        Step.here(
                                 "Correct the MTU on that path. To test it",
-                                "for host in " + peerHosts() + "; do ping -c 3 -s 4000 $host; done")));
+                                new Shell("for host in " + peerHosts() + "; do ping -c 3 -s 4000 $host; done"))));
             case CERTIFICATE_UNUSABLE ->
                 List.of(fixFiles("Install a certificate and its key that etcd's user can read"));
             case CERTIFICATE_EXPIRED ->
                 List.of(
-                        commands.isStaticPod()
-                                ? there(StaticPodSteps.RENEW_CERTIFICATES)
+                        supervisor == Supervisor.KUBELET
+                                ? there(KubeadmPlanner.RENEW_CERTIFICATES)
                                 : fixFiles("Check the clocks, then renew the certificate"));
             case CERTIFICATE_NAMES ->
                 List.of(fixFiles("Install a certificate that was issued for the member's address"));
             case CERTIFICATE_AUTHORITY, CERTIFICATE_REJECTED ->
                 List.of(
                         fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
-                        NextStep.manual(HealthChecks.CA_ROTATION_GUIDE).optional());
+                        Step.manual(HealthChecks.CA_ROTATION_GUIDE).optional());
             case CA_NOT_RELOADED -> restoreCa();
             case NOT_TLS, NOT_A_PEER_PORT ->
-                List.of(there("To compare the listen and advertise URLs", "etcd-agent --check-config"));
+                List.of(there("To compare the listen and advertise URLs", ControlAgent.CHECK_CONFIG));
             case HOST_NOT_FOUND ->
                 List.of(at(
                         List.of(finding.member()),
-                        new NextStep("Correct DNS or /etc/hosts. To test the result", "getent hosts " + peerHosts())));
+                        Step.here(
+                                "Correct DNS or /etc/hosts. To test the result",
+                                new Shell("getent hosts " + peerHosts()))));
             case UNREACHABLE, REFUSED, NO_RESPONSE -> openPort();
-            case ETCD_CANNOT_CONNECT -> restartIfCutOff(there("To read etcd's own error", commands.log()));
+            case ETCD_CANNOT_CONNECT -> restartIfCutOff(there("To read etcd's own error", Control.LOG));
             case DISCONNECTED ->
                 List.of(
-                        NextStep.manual(
-                                "Repair the network between the peer ports of " + names(finding.suspects(cluster))),
-                        there("To list the firewall rules and routes", "nft list ruleset; iptables-save; ip route")
+                        Step.manual("Repair the network between the peer ports of " + names(finding.suspects(cluster))),
+                        there(
+                                        "To list the firewall rules and routes",
+                                        new Shell("nft list ruleset; iptables-save; ip route"))
                                 .optional());
             case CRASHING, CRASHED ->
                 List.of(there(
                         finding.lastExit() == ServiceResult.OOM_KILL
                                 ? "Raise MemoryMax= or add memory. To see the exits"
                                 : "To see why it exited",
-                        commands.searchLog("exited|killed|result|panic|fatal")));
-            case SLOW_DISK -> moveLeaderAnd(there("To see what else uses the disk", "iostat -x 5 3; pidstat -d 5 3"));
+                        new SearchLog("exited|killed|result|panic|fatal")));
+            case SLOW_DISK ->
+                moveLeaderAnd(there("To see what else uses the disk", new Shell("iostat -x 5 3; pidstat -d 5 3")));
             case CPU_STARVED ->
                 moveLeaderAnd(there(
                         "To see what else uses the CPUs, and etcd's limit",
-                        "top -b -n 1 | head -15; "
-                                + (commands.isStaticPod()
-                                        ? commands.settings()
-                                        : "systemctl show -p CPUQuotaPerSecUSec "
-                                                + ShellWords.quote(commands.unit()))));
-            case OVERLOADED -> List.of(there("To see the expensive requests", commands.searchLog("took too long")));
+                        new Shell("top -b -n 1 | head -15"),
+                        Control.CPU_LIMIT));
+            case OVERLOADED -> List.of(there("To see the expensive requests", new SearchLog("took too long")));
             case SLOW_NETWORK ->
                 moveLeaderAnd(at(
                         List.of(finding.member()),
-                        new NextStep(
+                        Step.here(
                                 "Repair the link, or raise heartbeat-interval and election-timeout. To measure it",
-                                "for host in " + peerHosts() + "; do ping -c 5 $host; done")));
+                                new Shell("for host in " + peerHosts() + "; do ping -c 5 $host; done"))));
             case FLAPPING ->
-                List.of(NextStep.manual("Check the network link and the load of " + names(List.of(finding.member()))
+                List.of(Step.manual("Check the network link and the load of " + names(List.of(finding.member()))
                         + ". Before etcd 3.5, ETCD_PRE_VOTE=true keeps such a member from forcing elections"));
             case ELECTIONS ->
-                List.of(NextStep.manual("Check the network, and that election-timeout is ten round trips or more"));
-            case MEMORY ->
-                List.of(there(
-                        "Raise the limit or reduce the load. To see the limit",
-                        commands.isStaticPod() ? commands.settings() : commands.status()));
+                List.of(Step.manual("Check the network, and that election-timeout is ten round trips or more"));
+            case MEMORY -> List.of(there("Raise the limit or reduce the load. To see the limit", Control.MEMORY_LIMIT));
             case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
-                finding.isReported() ? List.of(there("To see the fix", "etcd-agentctl health")) : List.of();
+                finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
         };
     }
 
     /** Advises a snapshot of each member and no replacement, because any of them may have the only complete data. */
-    private List<NextStep> saveAndCompare() {
-        NextStep compare = NextStep.manual("Replace no member. Start any that is down, then compare their data; see "
-                + ManualCommands.RUNBOOK + "#a-members-data-differs");
-        Stream<NextStep> snapshots = finding.suspects(cluster).stream()
-                .map(id -> new NextStep(
+    private List<Step> saveAndCompare() {
+        Step compare = Step.manual(
+                "Replace no member. Start any that is down, then compare their data; see " + Runbook.DIVERGENCE);
+        Stream<Step> snapshots = finding.suspects(cluster).stream()
+                .sorted(Comparator.comparing(id -> names(List.of(id))))
+                .map(id -> Step.here(
                                 "To save the data of " + names(List.of(id)),
-                                "etcd-agentctl snapshot --from " + id.hex() + " suspect-" + id.hex() + ".db")
-                        .optional())
-                .sorted(Comparator.comparing(NextStep::text));
+                                Call.of(Call.Kind.SNAPSHOT, "--from", id.hex(), "suspect-" + id.hex() + ".db"))
+                        .optional());
         return Stream.concat(Stream.of(compare), snapshots).toList();
     }
 
     /** The cause is only suspected, so a member that serves is left alone until its settings have really changed. */
-    private List<NextStep> restartIfCutOff(NextStep check) {
+    private List<Step> restartIfCutOff(Step check) {
         return cluster.find(finding.member()).filter(cluster::isServing).isPresent()
                 ? List.of(check)
                 : List.of(
-                        check,
-                        there(
-                                        "Once they are corrected",
-                                        commands.isStaticPod() ? commands.restart() : "etcd-agentctl restart")
-                                .optional());
+                        check, there("Once they are corrected", Operate.RESTART).optional());
     }
 
     /** An agent whose CA has changed can reach no member, and so cannot publish that. */
-    private List<NextStep> restoreCa() {
-        NextStep restore =
-                NextStep.manual("Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE);
+    private List<Step> restoreCa() {
+        Step restore = Step.manual("Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE);
         return finding.isReported()
                         || cluster.localId().filter(finding.peers()::contains).isPresent()
                         || finding.peers().size() > 1
                 ? List.of(restore)
-                : List.of(there(NextStep.findCause().withPurpose("To see what has changed")), restore.optional());
+                : List.of(there(Step.FIND_CAUSE.withPurpose("To see what has changed")), restore.optional());
     }
 
-    private NextStep fixFiles(String fix) {
-        return there(fix + "; etcd needs no restart. To list the files", "etcd-agent --check-config");
+    private Step fixFiles(String fix) {
+        return there(fix + "; etcd needs no restart. To list the files", ControlAgent.CHECK_CONFIG);
     }
 
-    private List<NextStep> openPort() {
+    private List<Step> openPort() {
         String cause = switch (finding.symptom()) {
             case REFUSED -> ", and check that etcd listens there";
             case NO_RESPONSE -> ", and check the MTU";
@@ -210,13 +238,18 @@ public final class FindingSteps {
                 .distinct()
                 .toList();
         return List.of(
-                NextStep.manual("Allow TCP port " + finding.detail().number() + " in the firewalls of " + names(ends) + cause),
-                at(ends, new NextStep("To list the rules and listeners", "nft list ruleset; iptables-save; ss -ltn"))
+                Step.manual(
+                        "Allow TCP port " + finding.detail().number() + " in the firewalls of " + names(ends) + cause),
+                at(
+                                ends,
+                                Step.here(
+                                        "To list the rules and listeners",
+                                        new Shell("nft list ruleset; iptables-save; ss -ltn")))
                         .optional());
     }
 
     /** Every write waits for the leader, but only for the faster half of the followers. */
-    private List<NextStep> moveLeaderAnd(NextStep step) {
+    private List<Step> moveLeaderAnd(Step step) {
         // etcdctl needs the leader's endpoint, even if that member is too slow to count as serving.
         List<URI> leader = cluster.observations().stream()
                 .filter(member -> member.isLeader()
@@ -239,23 +272,26 @@ public final class FindingSteps {
                 .filter(member -> !cluster.rolledBackMembers().containsKey(member.id()))
                 .min(Comparator.comparing(member -> !cluster.isServing(member)))
                 .map(voter -> List.of(
-                        new NextStep(
+                        Step.here(
                                 "To speed up writes, make " + names(List.of(voter.id())) + " the leader",
-                                EtcdctlCommand.of(endpoints, config) + " --command-timeout=30s move-leader "
-                                        + voter.id().hex()),
+                                EtcdctlCommand.of(endpoints, config)
+                                        .with(
+                                                "--command-timeout=30s",
+                                                "move-leader",
+                                                voter.id().hex())),
                         step.optional()))
                 .orElse(List.of(step));
     }
 
-    private NextStep there(String purpose, String command) {
-        return there(new NextStep(purpose, command));
+    private Step there(String purpose, Action... actions) {
+        return there(Step.here(purpose, actions));
     }
 
-    private NextStep there(NextStep step) {
+    private Step there(Step step) {
         return at(finding.suspects(cluster), step);
     }
 
-    private NextStep at(List<MemberId> ids, NextStep step) {
+    private Step at(List<MemberId> ids, Step step) {
         List<String> hosts = hosts(ids);
         return hosts.isEmpty() || ids.equals(cluster.localId().stream().toList()) ? step : step.on(hosts);
     }

@@ -4,19 +4,26 @@ import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Etcdctl;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
-import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * Plans how a changed peer URL takes effect: {@code etcdctl member update}, and then a restart, unless etcd is down or
@@ -26,6 +33,8 @@ import java.util.Optional;
  * follow.
  */
 final class PeerUrlPlanner {
+
+    private static final String UPDATE = "If the configured peer URL is right, update the member list";
 
     private final Assessment state;
     private final GatePreview gates;
@@ -59,10 +68,10 @@ final class PeerUrlPlanner {
     }
 
     private Plan unlessClone(Plan move) {
-        NextStep stop = new NextStep(
+        Step stop = Step.here(
                 "The member's listed peer URL accepts connections. If this host is a clone, stop its etcd",
-                state.host().node().manualCommands().stop());
-        NextStep update = move.steps().get(move.steps().size() - 1);
+                Control.STOP);
+        Step update = move.steps().get(move.steps().size() - 1);
         return fix(stop)
                 .or(update.withPurpose("If no other host runs this member, apply its new peer URL")
                         .optional());
@@ -80,49 +89,52 @@ final class PeerUrlPlanner {
             // The member list may have been updated without the restart.
             return state.peerUrlChange()
                     .filter(outdated -> needsRestart())
-                    .flatMap(outdated -> restartCommand())
-                    .map(restart -> fix(new NextStep("To let etcd use its new peer URL", restart)));
+                    .flatMap(outdated -> restartActions())
+                    .map(restart -> fix(new Step(Place.HERE, "To let etcd use its new peer URL", restart, null)));
         }
         if (member.learner()) {
             // Before 3.5.31 and 3.6.12, an update turns a learner into a voter. One that serves is promoted first.
             return isServing() ? Optional.empty() : Optional.of(rejoin());
         }
-        NextStep update = updateMemberList(state, change);
+        Step update = updateMemberList(state, change);
         if (!needsRestart()) {
             return Optional.of(ifListening(update));
         }
-        return restartCommand()
-                .map(restart -> new NextStep(update.purpose() + " and restart etcd", combine(change, restart)))
+        return restartActions()
+                .map(restart -> new Step(Place.HERE, UPDATE + " and restart etcd", combine(change, restart), null))
                 .map(this::ifListening);
     }
 
     /** The others dial the new URL at once, so a leader that still listens on the old one can lose its followers. */
-    private String combine(PeerUrlChange change, String restart) {
+    private List<Action> combine(PeerUrlChange change, List<Action> restart) {
         if (!isServing() || needsOutage()) {
-            return updateMemberList(state, change).command() + " && " + restart;
+            return Stream.concat(updateMemberList(state, change).actions().stream(), restart.stream())
+                    .toList();
         }
         List<URI> otherEndpoints = state.otherMembers().stream()
                 .filter(other -> !other.learner())
                 .flatMap(other -> target.observation(other.id()).stream())
                 .flatMap(other -> other.endpoint().stream())
                 .toList();
-        return "etcd-agentctl stop && "
-                + EtcdctlCommand.of(otherEndpoints, state.host().config()) + " " + updateArguments(change) + " && "
-                + Steps.START.command();
+        return List.of(
+                Operate.STOP,
+                update(change, EtcdctlCommand.of(otherEndpoints, state.host().config())),
+                Operate.START);
     }
 
     private boolean needsOutage() {
         return target.members().orElseThrow().voters().size() <= 2;
     }
 
-    static NextStep updateMemberList(Assessment state, PeerUrlChange change) {
-        return Steps.etcdctl(
-                "If the configured peer URL is right, update the member list", state, updateArguments(change));
+    static Step updateMemberList(Assessment state, PeerUrlChange change) {
+        return Step.here(
+                UPDATE,
+                update(change, EtcdctlCommand.of(state.target(), state.host().config())));
     }
 
-    private static String updateArguments(PeerUrlChange change) {
-        return "member update " + change.member().id().hex() + " --peer-urls="
-                + ShellWords.quote(change.joinConfiguredUrls());
+    private static Etcdctl update(PeerUrlChange change, Etcdctl etcdctl) {
+        return etcdctl.with(
+                "member", "update", change.member().id().hex(), "--peer-urls=" + change.joinConfiguredUrls());
     }
 
     private boolean isServing() {
@@ -139,7 +151,7 @@ final class PeerUrlPlanner {
 
     private boolean needsRestart() {
         if ((!isServing() && state.process() != ProcessState.RUNNING)
-                || state.host().node().manualCommands().isStaticPod()) {
+                || state.host().node().spelling().supervisor() == Supervisor.KUBELET) {
             return false;
         }
         // If the settings of the running etcd are unknown, only its listed port shows whether it has moved.
@@ -148,41 +160,42 @@ final class PeerUrlPlanner {
                 .orElseGet(() -> !state.refusingPeers().contains(member));
     }
 
-    /** Returns the command that restarts etcd, or empty if that has to wait. */
-    private Optional<String> restartCommand() {
+    /** Returns the actions that restart etcd, or empty if that has to wait. */
+    private Optional<List<Action>> restartActions() {
         if (!gates.nextStartAfterUpdate().isEmpty()) {
             return Optional.empty();
         }
-        ManualCommands commands = state.host().node().manualCommands();
+
         List<Member> others = state.otherMembers();
         if (state.cluster().isSplit()) {
             // The agent stops no member during a split, which ends only once the other hosts can join.
-            return others.isEmpty() ? Optional.of(commands.restart()) : Optional.empty();
+            return others.isEmpty() ? Optional.of(List.of(Control.RESTART)) : Optional.empty();
         }
         if (gates.restartAfterUpdate(needsOutage()).isEmpty()) {
-            return Optional.of("etcd-agentctl restart" + (needsOutage() ? " --allow-outage" : ""));
+            return Optional.of(List.of(
+                    new Operate(OperationRequest.of(OperationKind.RESTART).withAllowOutage(needsOutage()))));
         }
         // The quorum does not depend on a member that is cut off. Several of them would wait for each other's gates.
-        return isServing() ? Optional.empty() : Optional.of(commands.stop() + " && " + Steps.START.command());
+        return isServing() ? Optional.empty() : Optional.of(List.of(Control.STOP, Operate.START));
     }
 
-    private Plan ifListening(NextStep step) {
+    private Plan ifListening(Step step) {
         return settings.map(PeerSettings::listening).orElse(true)
                 ? fix(step)
-                : fix(NextStep.manual("etcd would not listen on its configured peer URL. Correct listen-peer-urls or"
+                : fix(Step.manual("etcd would not listen on its configured peer URL. Correct listen-peer-urls or"
                                 + " initial-advertise-peer-urls"))
                         .or(step.withPurpose("If NAT or a proxy forwards that address, apply it")
                                 .optional());
     }
 
     private Plan rejoin() {
-        return fix(new NextStep(
+        return fix(Step.here(
                 "If the configured peer URL is right, add this learner again",
-                state.host().node().manualCommands().stop() + " && "
-                        + Steps.replace(target, member).command()));
+                Control.STOP,
+                Steps.joinInPlaceOf(member, target)));
     }
 
-    private static Plan fix(NextStep step) {
+    private static Plan fix(Step step) {
         return Plan.of(RepairAction.FIX_MANUALLY, step);
     }
 }

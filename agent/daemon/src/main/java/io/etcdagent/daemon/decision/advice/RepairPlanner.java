@@ -16,7 +16,6 @@ import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
@@ -25,13 +24,20 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
-import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.UnlockRequest;
 import java.net.URI;
 import java.nio.file.Path;
@@ -120,7 +126,7 @@ public final class RepairPlanner {
     private final Assessment state;
     private final GatePreview gates;
     private final ClusterView target;
-    private final ManualCommands commands;
+    private final Supervisor supervisor;
     private final Optional<Plan> peerUrlPlan;
 
     /** What the gates have said to the last plan that was passed over. */
@@ -130,15 +136,15 @@ public final class RepairPlanner {
         this.state = state;
         this.gates = gates;
         this.target = state.target();
-        this.commands = state.host().node().manualCommands();
+        this.supervisor = state.host().node().spelling().supervisor();
         this.peerUrlPlan = PeerUrlPlanner.plan(state, gates);
     }
 
     /** Returns the plan, which has no steps if there is nothing to do. */
     public static Plan plan(Assessment state, GatePreview gates) {
         Plan plan = choosePlan(state, gates);
-        return state.host().node().manualCommands().isStaticPod()
-                ? StaticPodSteps.respell(plan, state, gates.unit())
+        return state.host().node().spelling().supervisor() == Supervisor.KUBELET
+                ? KubeadmPlanner.adapt(plan, state, gates.unit())
                 : plan;
     }
 
@@ -178,13 +184,8 @@ public final class RepairPlanner {
     private Plan explainRefusal() {
         GateView gate = refusals.get(0);
         String remedy = gate.remedy() == null ? "" : " " + gate.remedy();
-        return Plan.of(
-                        RepairAction.FIX_MANUALLY,
-                        NextStep.manual("No command can repair this yet. " + gate.evidence() + remedy))
-                .or(gate.next().stream()
-                        .filter(step -> !step.equals(NextStep.findCause()))
-                        .map(step -> step.condition() == null ? step.optional() : step)
-                        .toList());
+        Step explanation = Step.manual("No command can repair this yet. " + gate.evidence() + remedy);
+        return new Plan(RepairAction.FIX_MANUALLY, List.of(explanation), List.of(), Optional.of(gate));
     }
 
     // This host
@@ -228,7 +229,7 @@ public final class RepairPlanner {
                         .or(Steps.RECOVER
                                 .withPurpose("Only if its data is lost, replace the member")
                                 .optional())
-                : fixHost().or(next.steps());
+                : fixHost().before(next);
     }
 
     /** A new member would have the same host and the same network. A start, however, does no harm. */
@@ -278,7 +279,8 @@ public final class RepairPlanner {
                 || finding.symptom() == Symptom.DIVERGED;
         return Plan.of(
                 elsewhere ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
-                FindingSteps.of(finding, state.cluster(), commands, state.host().config()));
+                FindingSteps.of(
+                        finding, state.cluster(), supervisor, state.host().config()));
     }
 
     private Optional<Finding> findCause(Member member) {
@@ -316,7 +318,7 @@ public final class RepairPlanner {
     }
 
     /** A restore of the whole host also restores the agent's mark, so without a quorum only the operator can know of it. */
-    private Plan startUnlessRestored(NextStep start) {
+    private Plan startUnlessRestored(Step start) {
         List<Member> stopped = otherVoters().stream()
                 .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
                 .toList();
@@ -333,10 +335,8 @@ public final class RepairPlanner {
                         .optional());
     }
 
-    private NextStep startUnit(String purpose) {
-        return commands.isStaticPod()
-                ? Steps.START.withPurpose(purpose)
-                : new NextStep(purpose, "systemctl start --no-block " + ShellWords.quote(commands.unit()));
+    private static Step startUnit(String purpose) {
+        return Step.here(purpose, Control.START);
     }
 
     /** Only a running peer keeps a member without data from bootstrapping a new cluster, and a rebuild stops it. */
@@ -349,11 +349,11 @@ public final class RepairPlanner {
     private Plan stopRestartLoop() {
         return Plan.of(
                 RepairAction.STOP,
-                new NextStep("To stop the restart loop, which could bootstrap an empty cluster", commands.stop()));
+                Step.here("To stop the restart loop, which could bootstrap an empty cluster", Control.STOP));
     }
 
     private Plan examine() {
-        NextStep step = NextStep.findCause();
+        Step step = Step.FIND_CAUSE;
         return Plan.of(
                 RepairAction.DIAGNOSE,
                 state.intent() == Intent.KEEP_STOPPED
@@ -362,13 +362,13 @@ public final class RepairPlanner {
     }
 
     private Plan checkUnit() {
-        return Plan.of(RepairAction.FIX_MANUALLY, new NextStep("To check the unit", commands.status()));
+        return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To check the unit", Control.STATUS));
     }
 
     private Plan readLog() {
         return Plan.of(
                 RepairAction.FIX_MANUALLY,
-                new NextStep("The cause was not found. etcd may still be starting. To read its log", commands.log()));
+                Step.here("The cause was not found. etcd may still be starting. To read its log", Control.LOG));
     }
 
     // Other clusters
@@ -382,14 +382,14 @@ public final class RepairPlanner {
         List<String> otherHosts = hostsOf(target.otherClusters().stream()).stream()
                 .filter(host -> !hosts(serving).contains(host))
                 .toList();
-        List<NextStep> steps = new ArrayList<>();
+        List<Step> steps = new ArrayList<>();
         if (!serving.isEmpty()) {
             // A join needs a healthy cluster, which cannot be repaired during a split.
             Optional<Member> replaced = target.members().orElseThrow().members().stream()
                     .filter(member -> !target.isHealthy(member) && otherHosts.contains(member.hostName()))
                     .findFirst();
             boolean ready = gates.joinOfOtherHost(replaced).isEmpty();
-            NextStep keep = (ready ? Steps.join(serving) : NextStep.run(commands.stop()))
+            Step keep = (ready ? Steps.join(serving) : Step.here("", Control.STOP))
                     .withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
@@ -398,15 +398,14 @@ public final class RepairPlanner {
                 steps.add(checkPeerUrl(other));
                 continue;
             }
-            NextStep keep = Steps.join(other.endpoint())
+            Step keep = Steps.join(other.endpoint())
                     .withPurpose("To keep " + other.describe() + (steps.isEmpty() ? "" : " instead"));
             List<String> joining = serving.isEmpty() ? findRivalsIfLocal(other) : hosts(serving);
             steps.add(joining.isEmpty() ? keep : keep.on(joining));
         }
         steps.replaceAll(step -> step.onlyIf(Condition.LOSS_ACCEPTED));
         return Plan.of(RepairAction.CHOOSE_CLUSTER, steps)
-                .or(NextStep.manual(
-                                "If the clusters are unrelated, correct ETCD_INITIAL_CLUSTER and restart etcd-agent")
+                .or(Step.manual("If the clusters are unrelated, correct ETCD_INITIAL_CLUSTER and restart etcd-agent")
                         .optional());
     }
 
@@ -444,8 +443,8 @@ public final class RepairPlanner {
         return askHosts("A join needs peer URLs that accept connections. To find the cause", state.refusingPeers());
     }
 
-    private static NextStep checkPeerUrl(OtherCluster other) {
-        return NextStep.findCause()
+    private static Step checkPeerUrl(OtherCluster other) {
+        return Step.FIND_CAUSE
                 .withPurpose("No host can join " + other.describe()
                         + ", whose peer URLs refuse connections. To find the cause")
                 .on(hosts(other.members().voters()));
@@ -460,13 +459,13 @@ public final class RepairPlanner {
             // A snapshot includes the alarms, and the agent clears them only in its own cluster.
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
-                    Steps.etcdctl("Raise the quota, or compact and defragment. Then", state, "alarm disarm"));
+                    Steps.etcdctl("Raise the quota, or compact and defragment. Then", state, "alarm", "disarm"));
         }
         return Plan.of(
                 RepairAction.ACCEPT_ROLLBACK,
                 Steps.ACCEPT_ROLLBACK.withPurpose("If the cluster was intentionally restored or recreated"),
                 // That cluster is the only one that serves, and the old one returns only with its data.
-                NextStep.manual("Otherwise, plan an outage and put the old data back on all hosts")
+                Step.manual("Otherwise, plan an outage and put the old data back on all hosts")
                         .optional());
     }
 
@@ -518,7 +517,8 @@ public final class RepairPlanner {
         }
         return (state.data() == Data.OTHER_CLUSTER || state.data() == Data.ROLLED_BACK)
                         && state.process() == ProcessState.DOWN
-                ? plan.or(startUnit("If all members were restored from the same snapshot, run on each host instead")
+                ? plan.or(startUnit("Instead, if all members were restored from the same snapshot")
+                        .on(Place.EVERY_HOST)
                         .optional())
                 : plan;
     }
@@ -531,26 +531,26 @@ public final class RepairPlanner {
         if (silent.size() == 1 && hasUnusablePeerUrl(silent.get(0))) {
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
-                    NextStep.manual("The quorum needs the added member, whose peer URL "
+                    Step.manual("The quorum needs the added member, whose peer URL "
                             + silent.get(0).peerUrls().get(0)
                             + " leads to this host. If that is intended, start its etcd"));
         }
         List<Member> missing = silent.stream()
                 .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
                 .toList();
-        NextStep first = missing.isEmpty()
-                ? NextStep.manual("Check the network, the firewalls and the certificates between the peer ports")
+        Step first = missing.isEmpty()
+                ? Step.manual("Check the network, the firewalls and the certificates between the peer ports")
                 : bringBack(hosts(missing));
         return silent.isEmpty()
                 ? Plan.of(RepairAction.FIX_MANUALLY, first)
                 : Plan.of(
                         RepairAction.DIAGNOSE,
                         first,
-                        NextStep.findCause().on(hosts(silent)).optional());
+                        Step.FIND_CAUSE.on(hosts(silent)).optional());
     }
 
-    private static NextStep bringBack(List<String> hosts) {
-        return NextStep.manual(
+    private static Step bringBack(List<String> hosts) {
+        return Step.manual(
                 "Bring back " + hosts.stream().map(NextStep::sanitizeName).collect(Collectors.joining(" or "))
                         + ", which loses nothing. If etcd runs there, repair the network");
     }
@@ -559,7 +559,7 @@ public final class RepairPlanner {
      * Selects the source that loses least: the responding member with the highest commit index, or else the best source
      * on this host. Ties go to the lowest ID, so that all hosts name the same one.
      */
-    private List<NextStep> rebuild(String condition) {
+    private List<Step> rebuild(String condition) {
         boolean responds =
                 state.member().filter(target.statusByMember()::containsKey).isPresent();
         if (responds && state.data() == Data.ABSENT) {
@@ -573,24 +573,27 @@ public final class RepairPlanner {
                         .thenComparing(entry -> entry.getKey().id()))
                 .map(Map.Entry::getKey)
                 .filter(state.otherMembers()::contains);
-        List<NextStep> steps = new ArrayList<>();
-        latest.ifPresent(
-                member -> steps.add(Steps.rebuild(condition + ". To rebuild from the latest data", Optional.empty())
-                        .on(member.hostName())));
+        List<Step> steps = new ArrayList<>();
+        latest.ifPresent(member -> steps.add(Steps.previewRebuild(
+                Place.wholeClusterOr(member.hostName()),
+                condition + ". To rebuild from the latest data",
+                Optional.empty())));
         // That comparison covers neither a backup nor a local member that does not respond.
         state.host()
                 .rebuildSource()
                 .filter(source ->
                         latest.isEmpty() || !responds || source.backup().isPresent())
-                .ifPresent(source -> steps.add(Steps.rebuild(
+                .ifPresent(source -> steps.add(Steps.previewRebuild(
+                        Place.WHOLE_CLUSTER,
                         (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
-                                + (source.backup().isPresent() ? "a backup" : "this member's data")
-                                + " at revision " + source.revision(),
+                                + (source.backup().isPresent() ? "a backup at" : "the surviving data, which here has")
+                                + " revision " + source.revision(),
                         source.backup())));
         if (steps.isEmpty()) {
-            return List.of(Steps.dryRun(Steps.rebuild(
-                            "If no member has usable data, copy a backup to this host and run",
-                            Optional.of(Path.of("FILE"))))
+            return List.of(Steps.previewRebuild(
+                            Place.WHOLE_CLUSTER,
+                            "If no member has usable data, copy a backup to this host. Then",
+                            Optional.of(Path.of("FILE")))
                     .optional());
         }
         // The agent there may have started later, and would not mention a rebuild yet.
@@ -598,10 +601,11 @@ public final class RepairPlanner {
                 .filter(voter -> voter.isStarted()
                         && target.liveness(voter) == Liveness.ALIVE
                         && target.status(voter.id()).isEmpty())
-                .forEach(voter -> steps.add(Steps.rebuild(
-                                "Before that, to see whether another host has a higher revision", Optional.empty())
-                        .on(voter.hostName())));
-        steps.replaceAll(Steps::dryRun);
+                .forEach(voter -> steps.add(Steps.previewRebuild(
+                        Place.wholeClusterOr(voter.hostName()),
+                        "Before that, to see whether another host has a higher revision",
+                        Optional.empty())));
+
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
             // The voters that stand in the way are stopped only if none of them can be serving clients.
             if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
@@ -612,7 +616,7 @@ public final class RepairPlanner {
                     .toList();
             steps.add(
                     0,
-                    new NextStep("Only if the running members cannot form a quorum", commands.stop())
+                    Step.here("Only if the running members cannot form a quorum", Control.STOP)
                             .on(hosts(running)));
         }
         return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
@@ -627,16 +631,19 @@ public final class RepairPlanner {
     private Plan resolveCorruption() {
         return Plan.of(
                 RepairAction.FIX_MANUALLY,
-                Steps.etcdctl("Compare the members", state, "endpoint hashkv"),
-                new NextStep("If one member differs from the majority, run on its host", commands.stop()).optional(),
-                Steps.etcdctl("When the hashes of all running members match", state, "alarm disarm")
+                Steps.etcdctl("Compare the members", state, "endpoint", "hashkv"),
+                Step.at(Place.OPERATOR_CHOOSES, "If one member differs from the majority", Control.STOP)
+                        .optional(),
+                Steps.etcdctl("When the hashes of all running members match", state, "alarm", "disarm")
                         .optional(),
                 Steps.RECOVER
-                        .withPurpose("Then, on the host of the stopped member")
+                        .withPurpose("Then, to replace the stopped member")
+                        .on(Place.OPERATOR_CHOOSES)
                         .optional(),
-                Steps.dryRun(Steps.rebuild(
-                                "If there is no majority, stop all members except the one to keep, and run on its host",
-                                Optional.empty()))
+                Steps.previewRebuild(
+                                Place.OPERATOR_CHOOSES,
+                                "If there is no majority, stop all members except the one to keep. Then",
+                                Optional.empty())
                         .optional());
     }
 
@@ -669,7 +676,7 @@ public final class RepairPlanner {
     }
 
     private Plan chooseHistory() {
-        NextStep accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
+        Step accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
         if (canKeepUniqueWrites()) {
             return keepLocalWritesOr(accept.withPurpose("To give them up and continue with the restored data instead"));
         }
@@ -691,16 +698,17 @@ public final class RepairPlanner {
     }
 
     /** This host may have the only copy of acknowledged writes, so the step that gives them up comes last. */
-    private Plan keepLocalWritesOr(NextStep discard) {
+    private Plan keepLocalWritesOr(Step discard) {
         return Plan.of(RepairAction.CHOOSE_CLUSTER, keepLocalWrites()).or(discard);
     }
 
-    private List<NextStep> keepLocalWrites() {
+    private List<Step> keepLocalWrites() {
         return List.of(
-                new NextStep("To keep this member's writes, and lose the cluster's later ones", commands.stop())
+                Step.here("To keep this member's writes, and lose the cluster's later ones", Control.STOP)
                         .on(hosts(target.servingVoters()))
                         .optional(),
-                Steps.dryRun(Steps.rebuild("Once those members are stopped, run on this host", Optional.empty()))
+                Steps.previewRebuild(
+                                Place.HERE, "Once those members are stopped, rebuild from this one", Optional.empty())
                         .optional());
     }
 
@@ -717,13 +725,18 @@ public final class RepairPlanner {
                 target.servingVoters().stream().collect(Collectors.partitioningBy(target::isDiverged));
         return Plan.of(
                 RepairAction.FIX_MANUALLY,
-                NextStep.manual(
+                Step.manual(
                         "The quorum depends on a member whose data differs. Bring back the missing voters with their data"),
-                new NextStep("If that data is lost, begin an outage", commands.stop())
+                Step.here("If that data is lost, begin an outage", Control.STOP)
                         .on(hosts(byDivergence.getOrDefault(true, List.of())))
                         .onlyIf(Condition.QUORUM_LOST),
-                Steps.dryRun(Steps.rebuild("Then", Optional.empty()))
-                        .on(byDivergence.getOrDefault(false, List.of()).get(0).hostName())
+                Steps.previewRebuild(
+                                Place.named(byDivergence
+                                        .getOrDefault(false, List.of())
+                                        .get(0)
+                                        .hostName()),
+                                "Then",
+                                Optional.empty())
                         .onlyIf(Condition.QUORUM_LOST));
     }
 
@@ -739,9 +752,7 @@ public final class RepairPlanner {
                 state.otherMembers().stream().filter(record::isFor).findFirst();
         Plan plan = Plan.of(
                 RepairAction.DIAGNOSE,
-                NextStep.findCause()
-                        .withPurpose("To see how to end the maintenance")
-                        .on(record.host()));
+                Step.FIND_CAUSE.withPurpose("To see how to end the maintenance").on(record.host()));
         if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
                 .isPresent()) {
             return plan;
@@ -803,15 +814,14 @@ public final class RepairPlanner {
                     RepairAction.FIX_MANUALLY,
                     state.peerUrlChange()
                             .map(change -> PeerUrlPlanner.updateMemberList(state, change))
-                            .orElseGet(() -> new NextStep(
-                                    "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match",
-                                    "etcd-agentctl members")));
+                            .orElseGet(() -> Step.here(
+                                    "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match", Show.MEMBERS)));
         }
         return chooseReplacement().unlessRefusedBy(needsJoin() ? gates.join() : gates.recover());
     }
 
     private Plan chooseReplacement() {
-        NextStep join = state.cluster()
+        Step join = state.cluster()
                 .successor()
                 .map(other -> Steps.join(other.endpoint()))
                 .orElseGet(() -> Steps.join(target.servingVoters()));
@@ -821,8 +831,7 @@ public final class RepairPlanner {
         Plan plan = needsJoin()
                 ? Plan.of(RepairAction.JOIN, withConsent(join))
                 : Plan.of(
-                        RepairAction.RECOVER,
-                        withConsent(isSuspectOnly() ? Steps.dryRun(Steps.RECOVER) : Steps.RECOVER));
+                        RepairAction.RECOVER, withConsent(isSuspectOnly() ? Steps.RECOVER.asDryRun() : Steps.RECOVER));
         // Unlike a removal or a successor, a rollback of the others that no agent has noticed was nobody's decision.
         if (canKeepUniqueWrites() && state.membership() == Membership.LISTED && !needsJoin()) {
             return keepLocalWritesOr(withConsent(Steps.RECOVER));
@@ -842,10 +851,10 @@ public final class RepairPlanner {
         return !state.needsNewData() && state.uniqueWrites().level() == Level.NONE;
     }
 
-    private NextStep withConsent(NextStep step) {
+    private Step withConsent(Step step) {
         if (state.uniqueWrites().level() != Level.NONE) {
             String verb = state.uniqueWrites().level() == Level.CERTAIN ? "has" : "may have";
-            return step.withPurpose("This host " + verb + " writes that the cluster lacks. " + step.purpose())
+            return step.afterSentence("This host " + verb + " writes that the cluster lacks.")
                     .onlyIf(Condition.LOSS_ACCEPTED);
         }
         return state.needsNewData()
@@ -860,9 +869,7 @@ public final class RepairPlanner {
             return Plan.of(
                     RepairAction.STOP,
                     state.data() == Data.ROLLED_BACK
-                            ? new NextStep(
-                                            "To rebuild the cluster from the restored data, stop etcd first",
-                                            commands.stop())
+                            ? Step.here("To rebuild the cluster from the restored data, stop etcd first", Control.STOP)
                                     .onlyIf(Condition.QUORUM_LOST)
                             : saveDeletedData(
                                             "If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
@@ -872,15 +879,16 @@ public final class RepairPlanner {
             // Unlike a stop, a removal also reduces the size of the quorum.
             return Plan.of(
                             RepairAction.REMOVE,
-                            new NextStep(
+                            Step.here(
                                     "To replace the member without losing the quorum",
-                                    Steps.LEAVE.command() + " && "
-                                            + Steps.join(otherVoters()).command()))
+                                    Operate.LEAVE,
+                                    new Operate(Steps.joinRequest(otherVoters()))))
                     .unlessRefusedBy(gates.leave());
         }
         // The gates of the recovery show that the quorum does not depend on this member, however it is stopped.
-        String stop = gates.stop().isEmpty() ? "etcd-agentctl stop" : commands.stop();
-        NextStep step = new NextStep(Steps.RECOVER.purpose(), stop + " && " + Steps.RECOVER.command());
+        Step step = gates.stop().isEmpty()
+                ? Steps.STOP_AND_RECOVER
+                : Steps.RECOVER.withActions(List.of(Control.STOP, Operate.RECOVER));
         Plan plan = Plan.of(
                         RepairAction.STOP,
                         state.member().filter(target::isDiverged).isPresent() ? withConsent(step) : step)
@@ -890,8 +898,8 @@ public final class RepairPlanner {
                 : plan;
     }
 
-    private NextStep saveDeletedData(String purpose) {
-        return new NextStep(purpose, "etcd-agentctl backup now && " + commands.stop());
+    private static Step saveDeletedData(String purpose) {
+        return Step.here(purpose, Call.of(Call.Kind.BACK_UP), Control.STOP);
     }
 
     // Other members
@@ -924,7 +932,9 @@ public final class RepairPlanner {
                     Steps.etcdctl(
                             "To promote " + member.label(),
                             state,
-                            "member promote " + member.id().hex()),
+                            "member",
+                            "promote",
+                            member.id().hex()),
                     Steps.LEAVE.withPurpose("To remove it instead").on(member.hostName()));
         }
         if (hasUnusablePeerUrl(member)) {
@@ -974,7 +984,7 @@ public final class RepairPlanner {
                 .map(this::fix)
                 .map(fix -> unexplained.isEmpty()
                         ? fix
-                        : fix.or(NextStep.findCause().on(hosts(unexplained)).optional()))
+                        : fix.or(Step.FIND_CAUSE.on(hosts(unexplained)).optional()))
                 .orElseGet(() ->
                         isOnlyHidden(unexplained) ? checkClientAccess() : askHosts("To find the cause", unexplained));
         if (needsJoin() && state.member().isPresent() && !isServing()) {
@@ -984,7 +994,7 @@ public final class RepairPlanner {
                             "If that host must join too, first remove this host's member",
                             state.member().get(),
                             Condition.LOSS_ACCEPTED))
-                    : plan.or(new NextStep("If that host must join too, first stop etcd here", commands.stop())
+                    : plan.or(Step.here("If that host must join too, first stop etcd here", Control.STOP)
                             .onlyIf(Condition.LOSS_ACCEPTED));
         }
         List<Member> lost = unhealthyOthers().stream()
@@ -996,12 +1006,12 @@ public final class RepairPlanner {
                 && gates.joinOfOtherHost(Optional.of(lost.get(0))).isEmpty()) {
             // If the host is up, it may have been reinstalled, so that its own agent does not know this cluster.
             Member member = lost.get(0);
-            NextStep replace = Steps.replace(target, member);
+            Step replace = Steps.replace(target, member);
             plan = plan.or(
                     target.liveness(member) == Liveness.DEAD
                             ? replace.withPurpose("If that host was reinstalled")
                                     .on(member.hostName())
-                            : replace.on(NextStep.Scope.NEW_HOST));
+                            : replace.on(Place.NEW_HOST));
         }
         return plan.or(lost.stream()
                 .flatMap(member -> remove(
@@ -1020,9 +1030,9 @@ public final class RepairPlanner {
     private static Plan checkClientAccess() {
         return Plan.of(
                 RepairAction.FIX_MANUALLY,
-                new NextStep(
+                Step.here(
                         "Other members work, but this agent cannot query them. Check their client URLs, their client ports and their certificates. To see what it uses",
-                        "etcd-agent --check-config"));
+                        ControlAgent.CHECK_CONFIG));
     }
 
     private boolean isAbsent(Member member) {
@@ -1030,7 +1040,7 @@ public final class RepairPlanner {
     }
 
     /** Returns no step if the removal would be refused. During NOSPACE, the agent cannot take the lock that it needs. */
-    private List<NextStep> remove(String purpose, Member member, Condition condition) {
+    private List<Step> remove(String purpose, Member member, Condition condition) {
         if (hasAlarm(Alarm.Type.NOSPACE)) {
             return List.of(removeWithEtcdctl(purpose, member).onlyIf(condition));
         }
@@ -1039,16 +1049,16 @@ public final class RepairPlanner {
                 : List.of();
     }
 
-    private NextStep removeWithEtcdctl(String purpose, Member member) {
-        return Steps.etcdctl(purpose, state, "member remove " + member.id().hex());
+    private Step removeWithEtcdctl(String purpose, Member member) {
+        return Steps.etcdctl(purpose, state, "member", "remove", member.id().hex());
     }
 
-    private NextStep onServingHost(NextStep step) {
+    private Step onServingHost(Step step) {
         return isServing() ? step : step.on(target.servingVoters().get(0).hostName());
     }
 
     /** An agent acts only on its own cluster, so a step for a successor must run on one of that cluster's hosts. */
-    private NextStep onTargetHost(NextStep step) {
+    private Step onTargetHost(Step step) {
         return state.cluster().successor().isPresent() ? onServingHost(step) : step;
     }
 
@@ -1062,7 +1072,7 @@ public final class RepairPlanner {
 
     private static Plan askHosts(String purpose, List<Member> members) {
         return Plan.of(
-                RepairAction.DIAGNOSE, NextStep.findCause().withPurpose(purpose).on(hosts(members)));
+                RepairAction.DIAGNOSE, Step.FIND_CAUSE.withPurpose(purpose).on(hosts(members)));
     }
 
     private static List<String> hosts(List<Member> members) {

@@ -6,10 +6,10 @@ import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Finding;
@@ -17,10 +17,13 @@ import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -114,21 +117,20 @@ final class UndoPlanner {
     }
 
     private Plan undoOr(Plan otherwise) {
-        Optional<NextStep> apply = applyStep();
+        Optional<Step> apply = applyStep();
         if (change.action() == RepairAction.START && apply.isPresent()) {
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
-                    apply.get()
-                            .withPurpose("The change was undone, but etcd still runs with it. "
-                                    + apply.get().purpose()));
+                    apply.get().afterSentence("The change was undone, but etcd still runs with it."));
         }
         Plan plan = undo(apply);
         if (movesData()) {
-            return plan.or(NextStep.manual("If the data was meant to move, move it there while etcd is stopped")
+            return plan.or(Step.manual("If the data was meant to move, move it there while etcd is stopped")
                             .optional())
                     .or(
                             otherwise.action() == RepairAction.RECOVER
-                                    ? List.of(Steps.dryRun(Steps.RECOVER)
+                                    ? List.of(Steps.RECOVER
+                                            .asDryRun()
                                             .withPurpose("To copy it from the other members instead")
                                             .optional())
                                     : List.of());
@@ -137,30 +139,26 @@ final class UndoPlanner {
     }
 
     /** A change may be a coincidence, so it must not hide the fix for the error with which etcd has exited. */
-    private List<NextStep> alternativeFix(Plan otherwise) {
-        List<NextStep> fix = state.remedy()
+    private List<Step> alternativeFix(Plan otherwise) {
+        List<Step> fix = state.remedy()
                 .filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY)
                 .map(Remedy::steps)
                 .orElse(otherwise.steps().stream()
                         .limit(otherwise.action() == RepairAction.FIX_MANUALLY ? 1 : 0)
                         .toList());
-        if (fix.isEmpty() || fix.get(0).purpose().isEmpty()) {
+        if (fix.isEmpty()) {
             return List.of();
         }
-        String purpose = fix.get(0).purpose();
-        NextStep first = fix.get(0)
-                .withPurpose("If that does not help, or was intended, " + Character.toLowerCase(purpose.charAt(0))
-                        + purpose.substring(1));
+        Step first = fix.get(0).afterClause("If that does not help, or was intended");
         // Not a start: if the one after the undoing has failed, the agent keeps trying and refuses another.
-        List<NextStep> last =
-                isDown() ? List.of(NextStep.findCause().withPurpose("After that, to see the next step")) : List.of();
+        List<Step> last = isDown() ? List.of(Step.here("After that, to see the next step", Show.PROGRESS)) : List.of();
         return Stream.of(List.of(first), fix.subList(1, fix.size()), last)
                 .flatMap(List::stream)
-                .map(NextStep::optional)
+                .map(Step::optional)
                 .toList();
     }
 
-    private Plan undo(Optional<NextStep> apply) {
+    private Plan undo(Optional<Step> apply) {
         List<ConfigItem> items = change.clues().items();
         NextStart.Pod pod = changedPod().orElse(null);
         if (pod != null) {
@@ -170,21 +168,19 @@ final class UndoPlanner {
                     isDown() || gates.stop().isEmpty() || canRestartWithoutGates()
                             ? Steps.restoreManifest(
                                     pod, state.host().node().host(), state.process() == ProcessState.SERVING)
-                            : NextStep.manual(
+                            : Step.manual(
                                     "Undo that change once the other members are healthy, because the kubelet then restarts etcd"));
         }
-        return Plan.of(
-                        RepairAction.FIX_MANUALLY,
-                        NextStep.manual("Undo that change"
-                                + (items.contains(ConfigItem.UNIT)
-                                        ? ", and run systemctl daemon-reload"
-                                        : apply.isEmpty() ? "; etcd needs no restart" : "")))
-                .or(apply.map(NextStep::optional).stream().toList());
+        Step undo = items.contains(ConfigItem.UNIT)
+                ? Step.here("Undo that change, and reload the unit", PendingRestart.RELOAD_UNITS)
+                : Step.manual("Undo that change" + (apply.isEmpty() ? "; etcd needs no restart" : ""));
+        return Plan.of(RepairAction.FIX_MANUALLY, undo)
+                .or(apply.map(Step::optional).stream().toList());
     }
 
     /** Returns the step with which etcd picks up the former settings, if it needs one. */
-    private Optional<NextStep> applyStep() {
-        ManualCommands commands = state.host().node().manualCommands();
+    private Optional<Step> applyStep() {
+
         if (isDown()) {
             // Its own gates judge the start, once the change is undone.
             return Optional.of(
@@ -194,13 +190,12 @@ final class UndoPlanner {
             return Optional.empty();
         }
         if (gates.stop().isEmpty()) {
-            return Optional.of(new NextStep("Then", "etcd-agentctl restart"));
+            return Optional.of(Step.here("Then", Operate.RESTART));
         }
         return Optional.of(
                 canRestartWithoutGates()
-                        ? new NextStep("Then, on one host at a time", commands.restart())
-                        : new NextStep(
-                                "Then, to see what still stands in the way of a restart", "etcd-agentctl gates"));
+                        ? Step.here("Then, while no other member is restarting", Control.RESTART)
+                        : Step.here("Then, to see what still stands in the way of a restart", Show.GATES));
     }
 
     private boolean isDown() {

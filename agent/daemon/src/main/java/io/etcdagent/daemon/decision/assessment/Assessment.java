@@ -10,8 +10,8 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.Optional;
 
@@ -129,7 +129,7 @@ public record Assessment(
     }
 
     /** The manual fix for a fault of the host, such as a wrong setting or a full disk. */
-    public record Remedy(List<NextStep> steps, Urgency urgency) {
+    public record Remedy(List<Step> steps, Urgency urgency) {
 
         public enum Urgency {
             /** Nothing else helps before the fix, and the next assessment shows whether it has worked. */

@@ -53,9 +53,7 @@ public final class CachedWalReader {
         Deadline deadline = Deadline.after(timeout, nanoClock);
         return read(files, () -> {
             if (deadline.isExpired()) {
-                throw new IOException("timed out after " + timeout.toSeconds()
-                        + " s. To read the entire WAL: etcd-agentctl wal summary --dir "
-                        + ShellWords.quote(files.wal()));
+                throw new IOException("timed out after " + timeout.toSeconds() + " s in " + files.wal());
             }
         });
     }

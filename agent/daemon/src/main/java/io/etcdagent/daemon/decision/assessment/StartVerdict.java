@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.decision.assessment;
 
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import java.util.List;
 
 /**
@@ -11,4 +11,4 @@ import java.util.List;
  * @param evidence the proof of harm or, for a safe start, what was and was not checked, in sentences
  * @param nextSteps how to make the start safe; empty if it is, or if the next step is up to the planner
  */
-public record StartVerdict(boolean safe, boolean partial, String evidence, List<NextStep> nextSteps) {}
+public record StartVerdict(boolean safe, boolean partial, String evidence, List<Step> nextSteps) {}

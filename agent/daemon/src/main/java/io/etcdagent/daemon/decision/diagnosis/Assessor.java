@@ -24,8 +24,9 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -270,17 +271,14 @@ final class Assessor {
                 && (evidence.cluster().successor().isPresent()
                         || (membership == Membership.REMOVED && process() != ProcessState.SERVING))) {
             // The agent uses the settings of a running etcd, and a replacement refuses outdated ones.
-            NextStep stop = new NextStep(
-                    "To let a new member use etcd's new peer URL",
-                    evidence.node().manualCommands().stop());
+            Step stop = Step.here("To let a new member use etcd's new peer URL", Control.STOP);
             return Optional.of(new Remedy(List.of(stop), Urgency.BLOCKING));
         }
         return matches.stream()
                 .flatMap(match -> {
                     Failure failure = match.failure();
-                    List<NextStep> steps = failure.advice().stream()
+                    List<Step> steps = failure.advice().stream()
                             .flatMap(advice -> advice.steps(evidence).stream())
-                            .map(evidence::expand)
                             .toList();
                     return steps.isEmpty() ? Stream.empty() : Stream.of(new Remedy(steps, urgency(match)));
                 })

@@ -4,7 +4,7 @@ import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.Optional;
 
@@ -38,13 +38,12 @@ final class ClusterEvidence {
     }
 
     /** The steps are optional, because the agent's own settings are the more likely cause. */
-    static List<NextStep> tlsRemedy(Evidence evidence) {
+    static List<Step> tlsRemedy(Evidence evidence) {
         return connectionFailure(evidence).stream()
-                .flatMap(
-                        finding -> FindingSteps.of(
-                                finding, evidence.cluster(), evidence.node().manualCommands(), evidence.localConfig())
-                                .stream())
-                .map(NextStep::optional)
+                .flatMap(finding -> FindingSteps.of(
+                        finding, evidence.cluster(), evidence.node().spelling().supervisor(), evidence.localConfig())
+                        .stream())
+                .map(Step::optional)
                 .toList();
     }
 

@@ -219,9 +219,10 @@ final class Diagnosis {
         List<Match> matches = match(evidence);
         Assessment assessment = Assessor.assess(evidence, matches, true);
         Plan plan = plan(assessment, evidence);
+        List<NextStep> steps = plan.spell(evidence.node().spelling());
         List<FindingView> findings = new ArrayList<>();
-        matches.forEach(match ->
-                findings.add(toView(match, findings.isEmpty() ? plan.steps() : List.of(), assessment, evidence)));
+        matches.forEach(
+                match -> findings.add(toView(match, findings.isEmpty() ? steps : List.of(), assessment, evidence)));
         String memberStatus = evidence.notServing().message();
         String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
@@ -239,7 +240,7 @@ final class Diagnosis {
                         .toList(),
                 evidence.observation().observedAt().toString(),
                 plan.action(),
-                plan.steps());
+                steps);
     }
 
     /**

@@ -167,9 +167,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
 
     @Override
     public List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation) {
-        return recommend(cluster.health().latest(), intent, endedOperation)
-                .plan()
-                .steps();
+        return recommend(cluster.health().latest(), intent, endedOperation).nextSteps();
     }
 
     private Check toCheck(HealthObservation observation, Intent intent) {

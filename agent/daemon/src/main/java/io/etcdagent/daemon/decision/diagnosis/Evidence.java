@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
@@ -12,7 +13,6 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
-import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
@@ -20,7 +20,7 @@ import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Action.Etcdctl;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.nio.file.Path;
@@ -168,24 +168,24 @@ record Evidence(
 
     /** Replaces the placeholders in a catalog text with the values for this node. Paths are shell-quoted. */
     String expand(String template) {
-        Path data = disk.map(DiskEvidence::directory).orElse(Path.of("DATA_DIR"));
+
         return template.replace("{member}", localLabel())
                 .replace("{original}", identity().original().map(Member::label).orElse("another member"))
                 .replace("{unit}", node.unitName())
-                .replace("{quoted-unit}", ShellWords.quote(node.unitName()))
-                .replace("{data}", ShellWords.quote(data))
-                .replace("{database}", ShellWords.quote(MemberFiles.databaseFile(data)))
-                .replace("{etcdctl}", EtcdctlCommand.of(cluster(), localConfig))
-                .replace("{status}", node.manualCommands().status())
-                .replace("{stop}", node.manualCommands().stop())
-                .replace("{log}", node.manualCommands().log())
-                .replace("{settings}", node.manualCommands().settings());
+                .replace("{data}", ShellWords.quote(dataDirectory()));
     }
 
-    NextStep expand(NextStep step) {
-        String command = step.command();
-        return new NextStep(
-                expand(step.purpose()), command == null ? null : expand(command), step.target(), step.condition());
+    /** Returns etcd's data directory, or a placeholder if it is unknown. */
+    Path dataDirectory() {
+        return disk.map(DiskEvidence::directory).orElse(Path.of("DATA_DIR"));
+    }
+
+    Path databaseFile() {
+        return MemberFiles.databaseFile(dataDirectory());
+    }
+
+    Etcdctl etcdctl(String... arguments) {
+        return EtcdctlCommand.of(cluster(), localConfig).with(arguments);
     }
 
     /** Met if etcd's TLS files or settings are unusable. The agent connects with those, unless it has its own. */
@@ -440,19 +440,19 @@ record Evidence(
     }
 
     ConditionResult unitStopped() {
-        return evaluateUnit(state ->
-                state.activeState() == ActiveState.INACTIVE && state.result() == ServiceResult.SUCCESS);
+        return evaluateUnit(
+                state -> state.activeState() == ActiveState.INACTIVE && state.result() == ServiceResult.SUCCESS);
     }
 
     ConditionResult unitKilled() {
         return evaluateUnit(state -> !state.isActive()
-                && (state.result() == ServiceResult.OOM_KILL || (state.result() == ServiceResult.SIGNAL && state.exitStatus() == 9)));
+                && (state.result() == ServiceResult.OOM_KILL
+                        || (state.result() == ServiceResult.SIGNAL && state.exitStatus() == 9)));
     }
 
     /** Met if the unit is down with the given systemd {@code Result}. */
     static Condition unitResult(ServiceResult result) {
-        return evidence -> evidence.evaluateUnit(
-                state -> !state.isActive() && state.result() == result);
+        return evidence -> evidence.evaluateUnit(state -> !state.isActive() && state.result() == result);
     }
 
     /** Met if reading the unit's state failed with one of the given kinds of error. */

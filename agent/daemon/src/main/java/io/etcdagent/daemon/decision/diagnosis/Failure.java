@@ -2,18 +2,21 @@ package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.diagnosis.Evidence.Condition;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A known etcd failure and how to recognize it. The failure is diagnosed if all conditions in {@code proof} are met, or
- * if a log line matches and no precondition is unmet. Texts may contain the placeholders of {@link Evidence#expand}.
+ * if a log line matches and no precondition is unmet. Texts other than steps may contain the placeholders of {@link
+ * Evidence#expand}.
  *
  * @param logPatterns alternative patterns for the {@linkplain LogLine#message message} of a log line; empty if the
  *     failure is not logged
@@ -80,7 +83,7 @@ record Failure(
     /** Produces next steps that depend on the evidence. */
     @FunctionalInterface
     interface Advice {
-        List<NextStep> steps(Evidence evidence);
+        List<Step> steps(Evidence evidence);
     }
 
     /** Builds a catalog entry. */
@@ -145,14 +148,19 @@ record Failure(
         }
 
         Builder manualStep(String action) {
-            return nextStep(NextStep.manual(action));
+            return nextStep(Step.manual(action));
         }
 
-        Builder nextStep(String purpose, String command) {
-            return nextStep(new NextStep(purpose, command));
+        Builder nextStep(String purpose, Action... actions) {
+            return nextStep(Step.here(purpose, actions));
         }
 
-        Builder nextStep(NextStep step) {
+        /** Adds a step for this host whose command depends on the evidence. */
+        Builder nextStep(String purpose, Function<Evidence, Action> action) {
+            return nextStep(evidence -> List.of(Step.here(purpose, action.apply(evidence))));
+        }
+
+        Builder nextStep(Step step) {
             return nextStep(evidence -> List.of(step));
         }
 

@@ -18,7 +18,6 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.host.systemd.LogLine;
@@ -30,10 +29,16 @@ import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.HealthChecks;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.ReadDatabase;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NextStep.Scope;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -64,8 +69,8 @@ final class FailureCatalog {
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
     private static final String DO_NOT_ADD_AGAIN = "Do not add the member again.";
-    private static final NextStep CHECK_DISK =
-            new NextStep("Check the kernel log for disk errors", "dmesg -T | tail -50");
+    private static final Step CHECK_DISK =
+            Step.here("Check the kernel log for disk errors", new Shell("dmesg -T | tail -50"));
 
     static final List<Failure> ALL = List.of(
             // The unit
@@ -80,12 +85,12 @@ final class FailureCatalog {
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
-                    .nextStep("Find out why it was masked, then run", "systemctl unmask {quoted-unit}")
+                    .nextStep("Find out why it was masked. Then", Control.UNMASK)
                     .build("Do not unmask the unit while maintenance on its data is in progress.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
                     .describe("systemd cannot find or load {unit}.")
-                    .nextStep("Check the unit", "systemctl status {quoted-unit}")
+                    .nextStep("Check the unit", Control.STATUS)
                     .manualStep(
                             "If etcd runs in another unit, set ETCD_AGENT_UNIT in /etc/default/etcd-agent and restart etcd-agent.")
                     .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
@@ -106,10 +111,8 @@ final class FailureCatalog {
             failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
                     .provenBy(Evidence::unitSetupFailed)
                     .describe("systemd could not execute etcd, so there is no etcd log.")
-                    .nextStep(
-                            "Correct the setting, or create the missing path, user or group",
-                            "systemctl cat {quoted-unit}")
-                    .nextStep("Reload the unit", "systemctl daemon-reload")
+                    .nextStep("Correct the setting, or create the missing path, user or group", Control.SETTINGS)
+                    .nextStep("Reload the unit", new Shell("systemctl daemon-reload"))
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.KILLED, BLOCKING)
@@ -117,7 +120,10 @@ final class FailureCatalog {
                     .provenBy(Evidence::unitKilled)
                     .describe("{member} is down because its process was killed.")
                     .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
-                    .nextStep("Find the cause", "journalctl -k --grep 'out of memory|oom' -n 20; {status}")
+                    .nextStep(
+                            "Find the cause",
+                            new Shell("journalctl -k --grep 'out of memory|oom' | tail -n 20"),
+                            Control.STATUS)
                     .thenRetry()
                     .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
@@ -132,7 +138,7 @@ final class FailureCatalog {
                     .provenBy(unitResult(ServiceResult.START_LIMIT_HIT))
                     .describe("{unit} has reached its start limit, so systemd no longer restarts it.")
                     .explain("etcd exited too many times in a short period.")
-                    .nextStep("Find and fix the cause of the exits", "{log}")
+                    .nextStep("Find and fix the cause of the exits", Control.LOG)
                     .thenRetry()
                     .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
             failure(DiagnosisId.STOPPED, BLOCKING)
@@ -155,7 +161,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::clonedHost)
                     .describe("This host is not a member: it is a copy of {original}, which belongs to another host.")
                     .explain(
-                            "Its disk or its settings were copied. Only if that member was moved here for good, update its peer URL with etcdctl member update.")
+                            "Its disk or its settings were copied. Only if that member was moved here for good, update its peer URL in the member list.")
                     .nextStep(FailureCatalog::separateFromOriginal)
                     .build("Do not start etcd: the same member would run twice.", NOT_RECOMMENDED),
             failure(DiagnosisId.STRAY_MEMBER, FATAL)
@@ -171,7 +177,7 @@ final class FailureCatalog {
                     .describe("No data directory is set, and etcd cannot create the default, {data}.")
                     .nextStep(
                             "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory",
-                            "{settings}")
+                            Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
@@ -181,7 +187,7 @@ final class FailureCatalog {
                     .describe("etcd cannot create {data}.")
                     .nextStep(
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user",
-                            "{settings}")
+                            Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
@@ -247,7 +253,9 @@ final class FailureCatalog {
                     .preconditions(DiskEvidence::diskFull)
                     .provenBy(Evidence::notServing, DiskEvidence::diskFull)
                     .describe("The file system of {data} is full.")
-                    .nextStep("Free up space by deleting files that do not belong to etcd. To check", "df -h {data}")
+                    .nextStep(
+                            "Free up space by deleting files that do not belong to etcd. To check",
+                            evidence -> new Shell("df -h " + ShellWords.quote(evidence.dataDirectory())))
                     .thenRetry()
                     .build("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
@@ -263,14 +271,7 @@ final class FailureCatalog {
                     .describe("etcd does not have permission to read or write {data}.")
                     .explain(
                             "Access is denied by the file owner, the file mode, SELinux or AppArmor. This often happens after files were copied as root.")
-                    .nextStep(
-                            "Compare the owner with the unit's user",
-                            "ls -lnR {data} | head -30; systemctl show -p User {quoted-unit}")
-                    // etcd's user may be able to replace any part of the path with a link to one of root's directories.
-                    .nextStep(new NextStep(
-                                    "If they differ, return the files to that user (refuses a path with a symbolic link)",
-                                    "(cd -P {data} && test \"$PWD\" = {data} && chown -hRP \"$(systemctl show -P User {quoted-unit})\" .)")
-                            .optional())
+                    .nextStep(FailureCatalog::correctOwner)
                     .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FAILING, FATAL)
@@ -278,7 +279,7 @@ final class FailureCatalog {
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
                     .describe("The disk that holds {data} is failing.")
                     .nextStep(CHECK_DISK)
-                    .nextStep("Repair or replace the disk, then run", "etcd-agentctl health")
+                    .nextStep("Repair or replace the disk. Then", Show.PROGRESS)
                     .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logPatterns("db file is flocked by another process, or taking too long")
@@ -287,7 +288,9 @@ final class FailureCatalog {
                     .describe(
                             "Another process, such as a second etcd or a tool, has locked the database file of {member}.")
                     .explain("etcd waits for the lock indefinitely.")
-                    .nextStep("Find the process and stop it", "fuser -v {database}")
+                    .nextStep(
+                            "Find the process and stop it",
+                            evidence -> new Shell("fuser -v " + ShellWords.quote(evidence.databaseFile())))
                     .build(
                             "Do not move or delete the file: the lock is released when the process exits.",
                             NOT_RECOMMENDED),
@@ -309,7 +312,9 @@ final class FailureCatalog {
                     .describe(
                             "{member} cannot start because its data differs from that of its peers at the same revision.")
                     .explain("etcd compares hashes at startup (--experimental-initial-corrupt-check).")
-                    .nextStep("Compare the other members, using the same --rev for all", "{etcdctl} endpoint hashkv")
+                    .nextStep(
+                            "Compare the other members, using the same --rev for all",
+                            evidence -> evidence.etcdctl("endpoint", "hashkv"))
                     .thenRetry()
                     .build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
             failure(DiagnosisId.SUSPECTED_CORRUPT, FATAL)
@@ -324,15 +329,15 @@ final class FailureCatalog {
             failure(DiagnosisId.PORT_IN_USE, FATAL)
                     .logPatterns("bind: address already in use")
                     .describe("Another process is already listening on a port that {member} is configured to use.")
-                    .nextStep("Find the process", "ss -ltnp")
-                    .nextStep("Stop that process, or change etcd's listen URLs", "{settings}")
+                    .nextStep("Find the process", new Shell("ss -ltnp"))
+                    .nextStep("Stop that process, or change etcd's listen URLs", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
                     .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .describe("{member} is configured to listen on an address that this host does not have.")
-                    .nextStep("List the host's addresses", "ip -br address")
-                    .nextStep("Correct etcd's listen and advertise URLs", "{settings}")
+                    .nextStep("List the host's addresses", new Shell("ip -br address"))
+                    .nextStep("Correct etcd's listen and advertise URLs", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
@@ -341,7 +346,7 @@ final class FailureCatalog {
                     .describe("{member} is configured to listen on an HTTPS URL but has no certificate for it.")
                     .explain(
                             "In a config file, the keys are cert-file and key-file under both client-transport-security and peer-transport-security. etcd ignores other names.")
-                    .nextStep("Set the certificate and the key", "{settings}")
+                    .nextStep("Set the certificate and the key", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
@@ -351,7 +356,7 @@ final class FailureCatalog {
                     .describe("The WAL directory of {member} is a mount point.")
                     .explain(
                             "etcd creates the directory under a temporary name and renames it, which fails for a mount point.")
-                    .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume", "{settings}")
+                    .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume", Control.SETTINGS)
                     .thenRetry()
                     .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_FILES, FATAL)
@@ -362,14 +367,14 @@ final class FailureCatalog {
                     .logPatterns("tls: failed to find any PEM data", "PEM inputs may have been switched")
                     .logPatterns("could not get certs")
                     .describe("One of etcd's TLS files is missing or unreadable, or the key does not match.")
-                    .nextStep("Check the configured files, and make them readable by etcd's user", "{settings}")
+                    .nextStep("Check the configured files, and make them readable by etcd's user", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("couldn't find local name \"\" in the initial cluster configuration")
                     .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
-                    .nextStep("List the member names", "etcd-agentctl members")
-                    .nextStep("Correct the settings", "{settings}")
+                    .nextStep("List the member names", Show.MEMBERS)
+                    .nextStep("Correct the settings", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
@@ -378,16 +383,16 @@ final class FailureCatalog {
                     .logPatterns("failed to resolve .* to match --initial-cluster")
                     .describe(
                             "ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
-                    .nextStep("List the peer URLs", "{etcdctl} member list")
-                    .nextStep("Correct the settings", "{settings}")
+                    .nextStep("List the peer URLs", evidence -> evidence.etcdctl("member", "list"))
+                    .nextStep("Correct the settings", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("A host name in the peer URLs of {member} does not resolve.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
-                    .nextStep("Test the name resolution", "getent hosts NAME")
-                    .nextStep("Correct DNS, /etc/hosts or the URL", "{settings}")
+                    .nextStep("Test the name resolution", new Shell("getent hosts NAME"))
+                    .nextStep("Correct DNS, /etc/hosts or the URL", Control.SETTINGS)
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
                     .logPatterns("detected disallowed v2 WAL")
@@ -395,9 +400,9 @@ final class FailureCatalog {
                     .logPatterns("illegal v2store content")
                     .describe("This etcd version cannot start because the WAL of {member} contains v2 API data.")
                     .explain("etcd 3.6 removed the v2 store and rejects data that it cannot migrate.")
-                    .nextStep(new NextStep(
+                    .nextStep(Step.here(
                                     "If a rollout is upgrading the cluster, abort it first",
-                                    "etcd-agentctl rollout abort")
+                                    Call.of(Call.Kind.ABORT_ROLLOUT))
                             .optional())
                     .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")
                     .thenRetry()
@@ -410,7 +415,7 @@ final class FailureCatalog {
                     .logPatterns("incompatible with current running cluster")
                     .describe("The installed etcd is older than the cluster version.")
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
-                    .nextStep("Compare the versions", "etcd --version; etcd-agentctl members")
+                    .nextStep("Compare the versions", Show.MEMBERS, new Shell("etcd --version"))
                     .manualStep("Install the version that the other members run.")
                     .thenRetry()
                     .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
@@ -436,7 +441,7 @@ final class FailureCatalog {
                     .describe("ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
                     .explain(
                             "A joining member validates the setting against the member list, including members that were added but never started.")
-                    .nextStep("Compare them", "etcd-agentctl members; {settings}")
+                    .nextStep("Compare them", Show.MEMBERS, Control.SETTINGS)
                     .manualStep("List every member in the setting.")
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
@@ -445,10 +450,9 @@ final class FailureCatalog {
                     .logPatterns("error validating peerURLs ")
                     .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
                     .explain("A joining member resolves the host names and compares every URL.")
-                    .nextStep("Compare them", "{settings}; {etcdctl} member list")
-                    .nextStep(new NextStep(
-                                    "Correct the settings. If another member has a new address, run on its host",
-                                    "etcd-agentctl health")
+                    .nextStep("List the peer URLs", evidence -> evidence.etcdctl("member", "list"))
+                    .nextStep("Correct the settings", Control.SETTINGS)
+                    .nextStep(Step.at(Place.OPERATOR_CHOOSES, "If another member has a new address", Show.CAUSE)
                             .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
@@ -456,10 +460,10 @@ final class FailureCatalog {
                     .logPatterns("could not retrieve cluster information from the given (?i:urls)")
                     .describe("{member} cannot join because none of its peers is reachable.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
-                    .nextStep(new NextStep("Check the firewall. To check the peers", "etcd-agentctl health")
-                            .on(Scope.OTHER_HOSTS))
-                    .nextStep("Test the connection from this host", "curl -k https://PEER:2380/members")
-                    .nextStep("Read etcd's log", "{log}")
+                    .nextStep(Step.here("Check the firewall. To check the peers", Show.CAUSE)
+                            .on(Place.OTHER_HOSTS))
+                    .nextStep("Test the connection from this host", new Shell("curl -k https://PEER:2380/members"))
+                    .nextStep("Read etcd's log", Control.LOG)
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
@@ -506,11 +510,11 @@ final class FailureCatalog {
             failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
                     .provenBy(Evidence::certificateInvalid)
                     .describe("A certificate has expired or is not yet valid.")
-                    .nextStep("On each host, find the certificate files", "{settings}")
-                    .nextStep("Check their validity periods", "openssl x509 -in FILE -noout -dates")
-                    .nextStep("Check the clock", "date -u")
+                    .nextStep(Step.at(Place.EVERY_HOST, "To find the certificate files", Control.SETTINGS))
+                    .nextStep("Check their validity periods", new Shell("openssl x509 -in FILE -noout -dates"))
+                    .nextStep("Check the clock", new Shell("date -u"))
                     .manualStep("Renew the certificate. etcd loads it for new connections without a restart.")
-                    .nextStep(NextStep.manual(HealthChecks.CA_ROTATION_GUIDE).optional())
+                    .nextStep(Step.manual(HealthChecks.CA_ROTATION_GUIDE).optional())
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
             // Cluster state and performance
@@ -520,7 +524,7 @@ final class FailureCatalog {
                     .describe("{member} is running but is not keeping up with the cluster.")
                     .explain(
                             "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
-                    .nextStep("Check etcd's log, and wait if the member is making progress", "{log}")
+                    .nextStep("Check etcd's log, and wait if the member is making progress", Control.LOG)
                     .manualStep("Check the disk, and the firewall rules for the peer port.")
                     .thenRetry()
                     .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
@@ -540,7 +544,7 @@ final class FailureCatalog {
                     .describe(Quorum.UNKNOWN.describe())
                     .nextStep(
                             "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CERT and ETCD_AGENT_KEY, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
-                            "etcd-agent --check-config")
+                            ControlAgent.CHECK_CONFIG)
                     .nextStep(ClusterEvidence::tlsRemedy)
                     .build(
                             "Do not replace or rebuild anything until the agent can query the members.",
@@ -576,7 +580,7 @@ final class FailureCatalog {
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
-                    .nextStep("Correct the error shown in the log line", "{settings}")
+                    .nextStep("Correct the error shown in the log line", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
@@ -585,7 +589,7 @@ final class FailureCatalog {
                     .describe("etcd crashed while loading the data of {member}, so the data is the likely cause.")
                     .manualStep(
                             "If etcd was just upgraded, reinstall the previous version instead of replacing the member.")
-                    .nextStep("Check the database file", "etcd-agentctl db check --file {database}")
+                    .nextStep("Check the database file", evidence -> new ReadDatabase("check", evidence.databaseFile()))
                     .thenRetry()
                     .build(DO_NOT_WIPE, OPERATOR_DECISION),
             failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
@@ -593,8 +597,8 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .describe("{member} exited with an unrecognized error.")
-                    .nextStep("If the log line refers to a setting, correct it", "{settings}")
-                    .nextStep("Read the preceding log lines", "{log}")
+                    .nextStep("If the log line refers to a setting, correct it", Control.SETTINGS)
+                    .nextStep("Read the preceding log lines", Control.LOG)
                     .manualStep(
                             "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
                     .thenRetry()
@@ -636,8 +640,8 @@ final class FailureCatalog {
             entry.thenRetry();
         }
         // These steps point to the plan, of which this entry becomes a part.
-        List<NextStep> steps = finding.nextSteps().stream()
-                .filter(step -> !step.equals(Steps.SHOW_PEER_URL_UPDATE) && !step.equals(NextStep.findCause()))
+        List<Step> steps = finding.nextSteps().stream()
+                .filter(step -> !step.doesSameAs(Step.FIND_CAUSE))
                 .toList();
         return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> steps))
                 .build(
@@ -666,11 +670,25 @@ final class FailureCatalog {
                         NOT_RECOMMENDED);
     }
 
+    private static List<Step> correctOwner(Evidence evidence) {
+        String data = ShellWords.quote(evidence.dataDirectory());
+        String unit = ShellWords.quote(evidence.node().unitName());
+        // etcd's user may be able to replace any part of the path with a link to one of root's directories.
+        Shell chown = new Shell("(cd -P " + data + " && test \"$PWD\" = " + data
+                + " && chown -hRP \"$(systemctl show -P User " + unit + ")\" .)");
+        return List.of(
+                Step.here(
+                        "Compare the owner with the unit's user",
+                        new Shell("ls -lnR " + data + " | head -30; systemctl show -p User " + unit)),
+                Step.here("If they differ, return the files to that user (refuses a path with a symbolic link)", chown)
+                        .optional());
+    }
+
     /** Returns what has to be done before a copy can join as a new member. */
-    private static List<NextStep> separateFromOriginal(Evidence evidence) {
-        List<NextStep> steps = new ArrayList<>();
+    private static List<Step> separateFromOriginal(Evidence evidence) {
+        List<Step> steps = new ArrayList<>();
         if (evidence.observation().unit().filter(unit -> !unit.isDown()).isPresent()) {
-            steps.add(new NextStep("To stop etcd on this host", "{stop}"));
+            steps.add(Step.here("To stop the copy", Control.STOP));
         }
         HostIdentity identity = evidence.identity();
         Member original = identity.original().orElse(null);
@@ -679,16 +697,16 @@ final class FailureCatalog {
                         .filter(local ->
                                 local.sharesPeerUrl(original) || local.name().equals(original.name()))
                         .isPresent()) {
-            steps.add(new NextStep("Give this host its own name and addresses in etcd's settings", "{settings}"));
+            steps.add(Step.here("Give this host its own name and addresses in etcd's settings", Control.SETTINGS));
         }
         return steps;
     }
 
-    private static List<NextStep> deleteImplausibleClaim(Evidence evidence) {
+    private static List<Step> deleteImplausibleClaim(Evidence evidence) {
         return DiskEvidence.implausibleRollbackClaim(evidence).stream()
-                .map(claim -> new NextStep(
+                .map(claim -> Step.here(
                         "The cluster has not reached that position, so the key was forged or restored from a backup. To delete it",
-                        "{etcdctl} del " + ShellWords.quote(claim.key())))
+                        evidence.etcdctl("del", claim.key())))
                 .toList();
     }
 

@@ -452,12 +452,11 @@ public final class FindingExchange implements AutoCloseable {
                 .map(ConfiguredMember::name)
                 .filter(name -> assessment.member().filter(Member::isStarted).isEmpty()
                         && HOST_NAME.matcher(name).matches());
-        boolean plain =
-                FindingSteps.of(plan.action()).equals(plan.steps().stream().findFirst());
+
         return diagnosed
                 .localCause()
                 .map(cause -> Finding.of(Symptom.DOWN, id.get(), new Detail.Cause(cause))
-                        .withAction(plain ? plan.action() : RepairAction.NONE)
+                        .withAction(FindingSteps.publishedAction(plan))
                         .withClues(Finding.Clues.of(assessment.settingsInError()))
                         .from(new Finding.Source(Optional.empty(), false, host)));
     }

@@ -4,6 +4,8 @@ import io.etcdagent.daemon.decision.advice.Plan;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 
@@ -21,6 +23,11 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
             DiagnosisId.QUORUM_UNKNOWN,
             DiagnosisId.CORRUPT,
             DiagnosisId.NO_SPACE);
+
+    /** Returns the plan as it is spelled for this host. */
+    public List<NextStep> nextSteps() {
+        return plan.spell(assessment.host().node().spelling());
+    }
 
     /** Applies this to a later health check that shows the same circumstances. */
     Recommendation forCheck(HealthObservation later) {

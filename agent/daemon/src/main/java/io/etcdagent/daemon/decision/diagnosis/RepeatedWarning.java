@@ -111,7 +111,8 @@ final class RepeatedWarning {
 
     private static Finding toFinding(LogLine line, int count, MemberId member) {
         Finding finding = line.startsWith(REJECTION)
-                ? Finding.of(Symptom.REJECTS_CONNECTIONS, member, new Detail.Rejections(count, Rejection.of(line.message())))
+                ? Finding.of(
+                        Symptom.REJECTS_CONNECTIONS, member, new Detail.Rejections(count, Rejection.of(line.message())))
                 : Finding.of(Symptom.REPEATED_WARNING, member, new Detail.Count(count));
         String quote = EtcdLog.truncate(ZAP_HEADER.matcher(line.text()).replaceAll(""), 0, 0);
         return finding.withClues(new Finding.Clues(List.of(), List.of(), Optional.of(quote)));

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.gates;
 
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -23,11 +24,11 @@ public final class BoundUnitsGate {
         return GateResult.fail(
                         "Stopping etcd would also stop " + String.join(", ", units)
                                 + " (BindsTo=), which the agent cannot start again.",
-                        new NextStep(
+                        NextStep.here(
                                 "To change BindsTo= to Requires=",
-                                units.stream()
+                                new Shell(units.stream()
                                         .map(ShellWords::quote)
-                                        .collect(Collectors.joining(" ", "systemctl edit --full ", ""))))
+                                        .collect(Collectors.joining(" ", "systemctl edit --full ", "")))))
                 .toView(GateId.NO_BOUND_UNITS, false, overrides);
     }
 

@@ -8,6 +8,9 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Etcdctl;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -40,7 +43,9 @@ public final class DiskSpaceGate {
         String label = cluster.label(status.get().memberId());
         long requiredBytes = status.get().defragmentSpaceBytes();
         if (freeBytes.isEmpty()) {
-            return fail(describeUnknownSpace(label, requiredBytes), new NextStep("To check the free space", "df -h"))
+            return fail(
+                            describeUnknownSpace(label, requiredBytes),
+                            NextStep.here("To check the free space", new Shell("df -h")))
                     .withRetry(RetryOption.override(GateId.DISK_SPACE))
                     .toView(GateId.DISK_SPACE, false, overrides);
         }
@@ -51,22 +56,26 @@ public final class DiskSpaceGate {
      * Checks a local or remote member before it is defragmented to clear the NOSPACE alarm. The next steps point to the
      * member's host, where an agent can measure the disk directly.
      *
-     * @param etcdctl the start of an etcdctl command for that member
+     * @param etcdctl an etcdctl command for that member
      */
     public static GateView checkForAlarmClearing(
-            MemberObservation observation, boolean isLocal, OptionalLong freeBytes, String etcdctl) {
+            MemberObservation observation,
+            boolean isLocal,
+            OptionalLong freeBytes,
+            Etcdctl etcdctl,
+            Spelling spelling) {
         Member member = observation.member();
         long requiredBytes = observation.status().orElseThrow().defragmentSpaceBytes();
-        NextStep clearOnHost = Steps.CLEAR_ALARM.withPurpose("").on(member.hostName());
+        NextStep clearOnHost = spelling.spell(Steps.CLEAR_ALARM.withPurpose("").on(member.hostName()));
         if (freeBytes.isPresent()) {
             return compare(member.label(), requiredBytes, freeBytes.getAsLong(), clearOnHost)
                     .toView(GateId.DISK_SPACE);
         }
-        NextStep defragment = new NextStep(
+        NextStep defragment = spelling.here(
                 (isLocal ? "Check the free space on this host" : "If that host has no agent, check its free space")
-                        + ", then run",
-                etcdctl + " --command-timeout 1h defrag");
-        NextStep clear = Steps.CLEAR_ALARM.withPurpose("After that");
+                        + ". Then",
+                etcdctl.with("--command-timeout", "1h", "defrag"));
+        NextStep clear = spelling.spell(Steps.CLEAR_ALARM.withPurpose("After that"));
         String evidence = describeUnknownSpace(member.label(), requiredBytes);
         GateResult result =
                 isLocal ? fail(evidence, defragment, clear) : fail(evidence, clearOnHost, defragment, clear);

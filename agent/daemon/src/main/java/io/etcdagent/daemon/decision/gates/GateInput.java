@@ -4,10 +4,10 @@ import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.GateId;
 import java.util.Optional;
 import java.util.function.Function;
@@ -27,7 +27,7 @@ public record GateInput(
         Optional<ConfiguredMember> configuredMember,
         Optional<MemberId> expectedMemberId,
         boolean allowOutage,
-        ManualCommands manualCommands) {
+        Spelling spelling) {
 
     public ClusterView cluster() {
         return observation.cluster();

@@ -1,7 +1,10 @@
 package io.etcdagent.daemon.decision.gates;
 
 import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Place;
 import java.util.Collection;
 import java.util.List;
 import java.util.function.Function;
@@ -10,20 +13,19 @@ import java.util.stream.Collectors;
 /** Next steps and formatting shared by the gates. Clients print identical steps only once. */
 final class GateMessages {
 
-    static final NextStep CHECK_HEALTH = new NextStep("To check the members", "etcd-agentctl health");
-    static final NextStep CHECK_CONFIG = new NextStep("To check the configuration", "etcd-agent --check-config");
-    static final NextStep SHOW_ALARMS = new NextStep("To inspect the alarms", "etcd-agentctl alarms");
-    static final NextStep SHOW_LOCK = new NextStep("To inspect the restart lock", "etcd-agentctl lock");
+    static final NextStep CHECK_HEALTH = NextStep.here("To check the members", Show.CAUSE);
+    static final NextStep CHECK_CONFIG = NextStep.here("To check the configuration", ControlAgent.CHECK_CONFIG);
+    static final NextStep SHOW_ALARMS = NextStep.here("To inspect the alarms", Show.ALARMS);
+    static final NextStep SHOW_LOCK = NextStep.here("To inspect the restart lock", Show.LOCK);
 
-    static final String MEMBERS_COMMAND = "etcd-agentctl members";
-    static final NextStep AWAIT_ELECTION = new NextStep("Wait for the election, then run", MEMBERS_COMMAND);
-    static final NextStep AWAIT_CATCH_UP = new NextStep("To follow the progress", MEMBERS_COMMAND);
+    static final NextStep AWAIT_ELECTION = NextStep.here("Wait for the election. Then", Show.MEMBERS);
+    static final NextStep AWAIT_CATCH_UP = NextStep.here("To follow the progress", Show.MEMBERS);
 
     private GateMessages() {}
 
-    /** Returns a step that runs the command on the hosts of the given members. */
-    static NextStep runOn(List<Member> members, String command) {
-        return NextStep.run(command).on(members.stream().map(Member::hostName).toList());
+    /** Returns the step that asks the members' own agents for the cause. */
+    static NextStep askHosts(List<Member> members) {
+        return NextStep.at(Place.named(members.stream().map(Member::hostName).toList()), "", Show.CAUSE);
     }
 
     static String labels(List<Member> members) {

@@ -14,11 +14,11 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
@@ -52,7 +52,7 @@ public final class GatePreview {
     private final PreflightReport preflight;
     private final Optional<ConfiguredMember> configured;
     private final ClusterView target;
-    private final ManualCommands commands;
+    private final Spelling spelling;
 
     /**
      * Creates a preview.
@@ -70,7 +70,7 @@ public final class GatePreview {
         this.preflight = preflight;
         this.configured = configured;
         this.target = state.target();
-        this.commands = state.host().node().manualCommands();
+        this.spelling = state.host().node().spelling();
     }
 
     /** Returns the state of the unit on which the gates are judged, or empty if it is unreadable. */
@@ -80,7 +80,7 @@ public final class GatePreview {
 
     /** Judges a start by any means, including systemctl. */
     public List<GateView> start() {
-        return refusals(List.of(PreflightGate.checkStart(state.start())));
+        return refusals(List.of(PreflightGate.checkStart(state.start(), spelling)));
     }
 
     public List<GateView> stop() {
@@ -94,13 +94,13 @@ public final class GatePreview {
 
     /** Judges only etcd's next start, once the member list has its peer URL. */
     public List<GateView> nextStartAfterUpdate() {
-        return refusals(
-                List.of(PreflightGate.checkRestart(preflight.excluding(Set.of(Kind.PEER_URL_MISMATCH)), Set.of())));
+        return refusals(List.of(
+                PreflightGate.checkRestart(preflight.excluding(Set.of(Kind.PEER_URL_MISMATCH)), Set.of(), spelling)));
     }
 
     private List<GateView> stopGates(boolean allowOutage) {
         GateInput input = new GateInput(
-                observation, FREE_LOCK, record(any -> false), configured, Optional.empty(), allowOutage, commands);
+                observation, FREE_LOCK, record(any -> false), configured, Optional.empty(), allowOutage, spelling);
         return concat(
                 Gate.check(StopGates.GATES, input, Set.of()),
                 List.of(PeerConnectivityGate.check(input.cluster(), Set.of())));
@@ -117,7 +117,7 @@ public final class GatePreview {
 
     private List<GateView> recover(Predicate<GateId> selection) {
         RecoverContext context = new RecoverContext(
-                observation, FREE_LOCK, record(state::isOwn), configured, USABLE_BINARY, ENOUGH_SPACE, commands);
+                observation, FREE_LOCK, record(state::isOwn), configured, USABLE_BINARY, ENOUGH_SPACE, spelling);
         return replacement(OperationKind.RECOVER, check(RecoverGates.GATES, selection, context));
     }
 
@@ -141,13 +141,13 @@ public final class GatePreview {
     }
 
     private JoinContext joinContext(ConfiguredMember joining, Optional<String> replace, RecordState record) {
-        HostState host = new HostState(observation, joining, USABLE_BINARY, DataContents.UNKNOWN, commands);
+        HostState host = new HostState(observation, joining, USABLE_BINARY, DataContents.UNKNOWN, spelling);
         return new JoinContext(
                 host, host.asJoinTarget(target), replace, record, Optional.empty(), List.of(), ENOUGH_SPACE);
     }
 
     private List<GateView> replacement(OperationKind kind, List<GateView> gates) {
-        return refusals(kind, gates, List.of(PreflightGate.checkReplacement(preflight, kind, Set.of())));
+        return refusals(kind, gates, List.of(PreflightGate.checkReplacement(preflight, kind, Set.of(), spelling)));
     }
 
     /** Judges whether the cluster allows a rebuild on the host of a member. Its data is up to that host. */
@@ -169,7 +169,7 @@ public final class GatePreview {
 
     private List<GateView> removalGates(List<Gate<RemovalContext>> gates, Member member) {
         RemovalContext context = new RemovalContext(
-                target, member.id().hex(), FREE_LOCK, record(record -> record.isFor(member)), commands);
+                target, member.id().hex(), FREE_LOCK, record(record -> record.isFor(member)), spelling);
         return Gate.check(gates, context, Set.of());
     }
 

@@ -19,7 +19,6 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
@@ -27,12 +26,15 @@ import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
-import io.etcdagent.protocol.NextStep.Scope;
-import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Step;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
@@ -47,7 +49,7 @@ public final class JoinGates {
             hard(
                     GateId.UNIT_STATE,
                     context -> StopGates.unitState(
-                            context.host().observation(), context.host().manualCommands())),
+                            context.host().observation(), context.host().spelling())),
             hard(GateId.ETCD_BINARY, context -> etcdBinary(context.host())),
             hard(GateId.NOT_A_MEMBER, JoinGates::notAMember),
             hard(GateId.MEMBER_IDENTIFIED, JoinGates::replacedMemberIdentified),
@@ -55,8 +57,7 @@ public final class JoinGates {
             hard(GateId.OTHERS_HEALTHY, JoinGates::othersHealthy),
             soft(
                     GateId.NO_ALARM,
-                    context -> StopGates.noAlarm(context.cluster(), Set.of())
-                            .withAdvice(onMemberHost("etcd-agentctl alarms"))),
+                    context -> StopGates.noAlarm(context.cluster(), Set.of()).withAdvice(onMemberHost(Show.ALARMS))),
             hard(GateId.NO_LEARNER_JOINING, JoinGates::noLearnerJoining),
             hard(
                     GateId.ONE_LEADER,
@@ -68,7 +69,8 @@ public final class JoinGates {
             hard(GateId.DATA_DIRECTORY, context -> RecoverGates.dataDirectory(context.data())),
             hard(GateId.DISK_SPACE, context -> RecoverGates.diskSpace(context.data())));
 
-    private static final NextStep LEAVE_FIRST = Steps.LEAVE.withPurpose("To move it to another cluster, first run");
+    private static final Step LEAVE_FIRST =
+            Steps.LEAVE.withPurpose("To move it to another cluster, first leave this one");
 
     private JoinGates() {}
 
@@ -83,7 +85,7 @@ public final class JoinGates {
             ConfiguredMember configuredMember,
             JoinSupport joinSupport,
             DataContents data,
-            ManualCommands manualCommands) {
+            Spelling spelling) {
 
         /** Returns whether the local etcd serves in that cluster. Forks share their IDs, but not their member lists. */
         public boolean servesIn(ClusterView target) {
@@ -213,31 +215,31 @@ public final class JoinGates {
         return GateView.fail(
                         GateId.CLUSTER_REACHABLE,
                         "Cannot read the member list: " + reason + ".",
-                        onMemberHost("etcd-agentctl health"),
+                        onMemberHost(Show.CAUSE),
                         CHECK_CONFIG.withPurpose("To check the TLS files and credentials that this agent uses"))
                 .withRemedy("The endpoint must be the client URL of a voter.");
     }
 
     /** Returns the failed gate for an endpoint that belongs to a different cluster than the confirmed one. */
-    public static GateView wrongCluster(URI endpoint, String expectedId, ClusterId actualId) {
+    public static GateView wrongCluster(URI endpoint, String expectedId, ClusterId actualId, Spelling spelling) {
         return GateView.fail(
                 GateId.CLUSTER_REACHABLE,
                 endpoint + " belongs to cluster " + actualId.hex() + ", not to the confirmed cluster " + expectedId
                         + ".",
-                Steps.dryRun(Steps.join(endpoint)).withPurpose("To see that cluster"));
+                spelling.spell(Steps.join(endpoint).asDryRun().withPurpose("To see that cluster")));
     }
 
     /** Returns the failed gate for a host that runs an active member of a multi-member cluster. */
-    public static GateView servingMember(Member local, MemberList list) {
+    public static GateView servingMember(Member local, MemberList list, Spelling spelling) {
         return fail(
                         "This host is member " + local.label() + " of cluster "
                                 + list.clusterId().hex() + ", which has other members.",
-                        LEAVE_FIRST)
+                        spelling.spell(LEAVE_FIRST))
                 .toView(GateId.NOT_A_MEMBER);
     }
 
-    private static NextStep onMemberHost(String command) {
-        return NextStep.run(command).on(Scope.HEALTHY_HOST);
+    private static NextStep onMemberHost(Show report) {
+        return NextStep.at(Place.HEALTHY_HOST, "", report);
     }
 
     private static GateResult etcdBinary(HostState host) {
@@ -246,8 +248,7 @@ public final class JoinGates {
         }
         return RecoverGates.etcdBinary(
                 host.joinSupport(),
-                RecoverGates.manualSteps(
-                        Optional.of(host.configuredMember()), Optional.empty(), host.manualCommands()));
+                RecoverGates.manualSteps(Optional.of(host.configuredMember()), Optional.empty(), host.spelling()));
     }
 
     /**
@@ -260,11 +261,12 @@ public final class JoinGates {
         return fail(
                 "etcd is still running with its previous name, peer URLs or data directories. "
                         + (unused ? "It contains no client data." : "Clients may be using it."),
-                new NextStep(
-                        unused
-                                ? "Stop it, then retry the join"
-                                : "If it is no longer needed, stop it, then retry the join",
-                        host.manualCommands().stop()));
+                host.spelling()
+                        .here(
+                                unused
+                                        ? "Stop it, then retry the join"
+                                        : "If it is no longer needed, stop it, then retry the join",
+                                Control.STOP));
     }
 
     /**
@@ -288,10 +290,9 @@ public final class JoinGates {
                 ? pass("No cluster that is kept depends on this host's etcd.")
                 : fail(
                         "etcd is running, and may be a member of a cluster that has other members.",
-                        LEAVE_FIRST,
-                        new NextStep(
-                                        "If no cluster needs it, stop it, then retry the join",
-                                        host.manualCommands().stop())
+                        host.spelling().spell(LEAVE_FIRST),
+                        host.spelling()
+                                .here("If no cluster needs it, stop it, then retry the join", Control.STOP)
                                 .optional());
     }
 
@@ -319,14 +320,13 @@ public final class JoinGates {
         if (!member.learner() && context.cluster().liveness(member) == Liveness.ALIVE) {
             return fail(
                     member.label() + " is unhealthy but may still be running: a process is listening on its address.",
-                    GateMessages.runOn(List.of(member), "etcd-agentctl health"),
-                    new NextStep(
+                    GateMessages.askHosts(List.of(member)),
+                    context.host()
+                            .spelling()
+                            .spell(Step.at(
+                                    Place.named(member.hostName()),
                                     "To stop it and replace it anyway",
-                                    "systemctl disable --now "
-                                            + ShellWords.quote(context.host()
-                                                    .manualCommands()
-                                                    .unit()))
-                            .on(member.hostName())
+                                    Control.DISABLE))
                             .optional());
         }
         return pass(member.label() + " will be removed before the new member is added.");
@@ -354,13 +354,13 @@ public final class JoinGates {
             return lostWrites.get();
         }
         Member first = unhealthy.get(0);
-        NextStep hostLostStep = context.replace().isEmpty() && unhealthy.size() == 1
+        Step hostLostStep = context.replace().isEmpty() && unhealthy.size() == 1
                 ? Steps.replace(context.cluster(), first).withPurpose("To replace it with this host")
-                : Steps.remove("If it is permanently lost", first.id()).on(Scope.HEALTHY_HOST);
+                : Steps.remove("If it is permanently lost", first.id()).on(Place.HEALTHY_HOST);
         return fail(
                         others.describeUnhealthyVoters(),
-                        GateMessages.runOn(unhealthy, "etcd-agentctl health"),
-                        hostLostStep.onlyIf(Condition.HOST_LOST))
+                        GateMessages.askHosts(unhealthy),
+                        context.host().spelling().spell(hostLostStep.onlyIf(Condition.HOST_LOST)))
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
 
@@ -374,7 +374,7 @@ public final class JoinGates {
 
     /** Replaces the advice of the shared gate, whose commands would run against this agent's current cluster. */
     private static GateResult noOtherDisruption(JoinContext context) {
-        return StopGates.noOtherDisruption(context.record()).withAdvice(onMemberHost("etcd-agentctl lock"));
+        return StopGates.noOtherDisruption(context.record()).withAdvice(onMemberHost(Show.LOCK));
     }
 
     private static GateResult canAddLearner(JoinContext context) {
@@ -439,7 +439,7 @@ public final class JoinGates {
             return fail(
                     "This host cannot reach " + labels(loopbackMembers) + " at a loopback peer URL.",
                     "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
-                    GateMessages.runOn(loopbackMembers, "etcd-agentctl health"));
+                    GateMessages.askHosts(loopbackMembers));
         }
         GateResult ownName = hasOwnName(context.host());
         if (!ownName.passed()
@@ -460,8 +460,7 @@ public final class JoinGates {
     }
 
     private static NextStep showSettings(HostState host) {
-        return new NextStep(
-                "To see where etcd is configured", host.manualCommands().settings());
+        return host.spelling().here("To see where etcd is configured", Control.SETTINGS);
     }
 
     private static GateResult peerConnectivity(HostState host, List<String> peerErrors) {

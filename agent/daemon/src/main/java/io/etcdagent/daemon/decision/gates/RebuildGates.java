@@ -11,7 +11,6 @@ import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
@@ -19,12 +18,13 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import java.net.URI;
 import java.util.ArrayList;
@@ -42,7 +42,7 @@ public final class RebuildGates {
 
     /** The gates in display order. {@link #checkLoss} follows if they pass. */
     public static final List<Gate<RebuildContext>> GATES = List.of(
-            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
+            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.spelling())),
             hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
             hard(GateId.DATA_SOURCE, context -> dataSource(context.source())),
             soft(GateId.INTACT_DATA, RebuildGates::intactData));
@@ -68,7 +68,7 @@ public final class RebuildGates {
             Lag lag,
             WalState wal,
             Optional<String> corruption,
-            ManualCommands manualCommands) {
+            Spelling spelling) {
 
         /** Returns the number of committed entries that are known to be missing from the source. */
         public long lostEntries() {
@@ -383,10 +383,8 @@ public final class RebuildGates {
                         .filter(unit -> unit.isDown() && unit.result() != ServiceResult.EXIT_CODE)
                         .isPresent();
         if (context.unappliedWrites() > 0 && mayStart) {
-            return gate.withNext(List.of(new NextStep(
-                    "To keep the writes in the WAL, start etcd before you retry",
-                    "systemctl start --no-block "
-                            + ShellWords.quote(context.manualCommands().unit()))));
+            return gate.withNext(List.of(context.spelling()
+                    .here("To keep the writes in the WAL, start etcd before you retry", Control.START)));
         }
         // A log can be longer without more writes, after elections or a restore.
         List<Peer> newerPeers = context.peers(peer -> context.mayBeNewer(peer)

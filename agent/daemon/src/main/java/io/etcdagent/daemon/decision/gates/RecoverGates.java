@@ -10,11 +10,11 @@ import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.settings.Deployment;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -23,11 +23,16 @@ import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember.Membership;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Etcdctl;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.ShellWords;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -39,11 +44,9 @@ import java.util.stream.Collectors;
 /** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
 
-    private static final String RELOAD_SETTINGS_COMMAND = "systemctl restart etcd-agent";
-
     /** The gates in display order. */
     public static final List<Gate<RecoverContext>> GATES = List.of(
-            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
+            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.spelling())),
             hard(GateId.CLUSTER_REACHABLE, RecoverGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configuredMember(), context.cluster())),
             soft(GateId.SAME_MEMBER, RecoverGates::sameMember),
@@ -74,7 +77,7 @@ public final class RecoverGates {
             JoinSupport joinSupport,
             DataState data,
 
-            ManualCommands manualCommands) {
+            Spelling spelling) {
 
         private ClusterView cluster() {
             return observation.cluster();
@@ -209,7 +212,8 @@ public final class RecoverGates {
             return StopGates.othersHealthy(others).passed()
                     ? fail(
                             label + " is serving requests.",
-                            new NextStep("To replace the member anyway, stop it first", "etcd-agentctl stop")
+                            context.spelling()
+                                    .here("To replace the member anyway, stop it first", Operate.STOP)
                                     .optional())
                     : fail(label + " is serving requests.");
         }
@@ -219,7 +223,7 @@ public final class RecoverGates {
         }
         UnitState unit = context.observation().unit().orElse(null);
         if (unit == null) {
-            return StopGates.unitState(context.observation(), context.manualCommands())
+            return StopGates.unitState(context.observation(), context.spelling())
                     .withCause(GateId.UNIT_STATE);
         }
         if (!unit.isDown() && !unit.isAutoRestarting()) {
@@ -229,7 +233,7 @@ public final class RecoverGates {
                 ? fail(
                         "The unit is down, but a process is listening on the address of " + label + ".",
                         "The member may be running outside its unit or on another host.",
-                        new NextStep("To find a local process", "ss -ltnp"))
+                        NextStep.here("To find a local process", new Shell("ss -ltnp")))
                 : pass(label + " is not responding, and its unit state is " + unit.describe() + ".");
     }
 
@@ -282,9 +286,8 @@ public final class RecoverGates {
         if (context.joinSupport() instanceof JoinSupport.SettingsChanged && context.isRunningOutsideQuorum()) {
             return fail(
                     "etcd is still running with its previous name, peer URLs or data directories.",
-                    new NextStep(
-                            "To stop it and apply the change to the agent",
-                            context.manualCommands().stop() + "; " + RELOAD_SETTINGS_COMMAND));
+                    context.spelling()
+                            .here("To stop it and apply the change to the agent", Control.STOP, ControlAgent.RESTART));
         }
         return etcdBinary(context.joinSupport(), manualSteps(context));
     }
@@ -302,10 +305,12 @@ public final class RecoverGates {
         if (support instanceof JoinSupport.Wrapped wrapped) {
             return fail(
                     "The agent needs an etcd on this host to copy the data, but " + wrapped.reason() + ".",
-                    new NextStep("To copy etcd out of its image, with docker or podman", Deployment.COPY_COMMAND),
-                    new NextStep(
+                    NextStep.here(
+                            "To copy etcd out of its image, with docker or podman", new Shell(Deployment.COPY_COMMAND)),
+                    NextStep.here(
                             "To use it, with any flags of the container after the path",
-                            "echo 'ETCD_AGENT_ETCD_COMMAND=/opt/etcd/etcd' >>/etc/default/etcd-agent && systemctl restart etcd-agent"));
+                            new Shell(
+                                    "echo 'ETCD_AGENT_ETCD_COMMAND=/opt/etcd/etcd' >>/etc/default/etcd-agent && systemctl restart etcd-agent")));
         }
         if (support instanceof JoinSupport.Unsupported unsupported) {
             return fail(
@@ -322,11 +327,11 @@ public final class RecoverGates {
         }
         return fail(
                 "etcd's name, peer URLs or data directories have changed since the agent started.",
-                new NextStep("To apply the change to the agent", RELOAD_SETTINGS_COMMAND));
+                NextStep.here("To apply the change to the agent", ControlAgent.RESTART));
     }
 
     private static NextStep[] manualSteps(RecoverContext context) {
-        return manualSteps(context.configuredMember(), context.entry(), context.manualCommands());
+        return manualSteps(context.configuredMember(), context.entry(), context.spelling());
     }
 
     /**
@@ -334,23 +339,23 @@ public final class RecoverGates {
      * bootstrap a new cluster in between.
      */
     static NextStep[] manualSteps(
-            Optional<ConfiguredMember> configuredMember, Optional<Member> entry, ManualCommands commands) {
+            Optional<ConfiguredMember> configuredMember, Optional<Member> entry, Spelling spelling) {
         String name = configuredMember.map(ConfiguredMember::name).orElse("NAME");
         String peerUrls = configuredMember.map(ConfiguredMember::joinUrls).orElse("URL");
+        Etcdctl etcdctl = EtcdctlCommand.of(List.of(), Optional.empty());
         List<NextStep> steps = new ArrayList<>();
-        steps.add(new NextStep("To stop etcd", commands.stop()));
-        entry.ifPresent(member -> steps.add(new NextStep(
+        steps.add(spelling.here("To stop etcd", Control.STOP));
+        entry.ifPresent(member -> steps.add(spelling.here(
                 "To remove the old member",
-                "etcdctl member remove " + member.id().hex())));
-        steps.add(new NextStep(
-                "To add the new member",
-                "etcdctl member add " + ShellWords.quote(name) + " --learner --peer-urls="
-                        + ShellWords.quote(peerUrls)));
-        steps.add(new NextStep(
-                "Configure etcd with the printed ETCD_INITIAL_* values, move 'member' out of its data directory, then run",
-                "systemctl start --no-block " + ShellWords.quote(commands.unit())));
-        steps.add(new NextStep(
-                "Once it has caught up, promote it by the ID that was printed", "etcdctl member promote ID"));
+                etcdctl.with("member", "remove", member.id().hex()))));
+        steps.add(spelling.here(
+                "To add the new member", etcdctl.with("member", "add", name, "--learner", "--peer-urls=" + peerUrls)));
+        steps.add(spelling.here(
+                "Configure etcd with the printed ETCD_INITIAL_* values, and move 'member' out of its data directory. Then",
+                Control.START));
+        steps.add(spelling.here(
+                "Once it has caught up, promote it by the ID that was printed",
+                etcdctl.with("member", "promote", "ID")));
         return steps.toArray(NextStep[]::new);
     }
 
@@ -370,7 +375,7 @@ public final class RecoverGates {
 
     /** Passes if there is room for the snapshot, and for the new data in addition to the old data. */
     static GateResult diskSpace(DataState data) {
-        NextStep checkSpace = new NextStep("To check the free space", "df -h");
+        NextStep checkSpace = NextStep.here("To check the free space", new Shell("df -h"));
         if (!(data instanceof DataState.Movable space)) {
             return fail("Cannot determine the free space of the data directory.", checkSpace)
                     .withCause(GateId.DATA_DIRECTORY);

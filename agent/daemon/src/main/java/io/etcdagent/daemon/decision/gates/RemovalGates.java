@@ -12,17 +12,22 @@ import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.NextStep.Scope;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Step;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
@@ -37,7 +42,7 @@ public final class RemovalGates {
     public static final List<Gate<RemovalContext>> REMOVE = List.of(
             hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, RemovalGates::remoteMemberIdentified),
-            hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.commands()))),
+            hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.spelling()))),
             soft(GateId.HOST_LOST, context -> context.evaluate(RemovalGates::hostLost)),
             hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluate(RemovalGates::remainingQuorum)),
             hard(GateId.NO_ALARM, context -> context.evaluate(others -> acceptsWrites(others.cluster()))),
@@ -56,7 +61,7 @@ public final class RemovalGates {
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())));
 
-    private static final NextStep LIST_MEMBERS = new NextStep("To list the members", "etcd-agentctl members");
+    private static final NextStep LIST_MEMBERS = NextStep.here("To list the members", Show.MEMBERS);
 
     private RemovalGates() {}
 
@@ -68,10 +73,10 @@ public final class RemovalGates {
      * @param commands those of this host, which the remedies assume for the others too
      */
     public record RemovalContext(
-            ClusterView cluster, String nameOrId, LockState lock, RecordState record, ManualCommands commands) {
+            ClusterView cluster, String nameOrId, LockState lock, RecordState record, Spelling spelling) {
 
         public static RemovalContext of(GateInput input, String nameOrId) {
-            return new RemovalContext(input.cluster(), nameOrId, input.lock(), input.record(), input.manualCommands());
+            return new RemovalContext(input.cluster(), nameOrId, input.lock(), input.record(), input.spelling());
         }
 
         /** Evaluates a gate on the members that would remain, and fails if they cannot be determined. */
@@ -123,39 +128,43 @@ public final class RemovalGates {
         return member.isPresent() && member.equals(context.cluster().localMember())
                 ? fail(
                         member.get().label() + " is the local member.",
-                        context.commands().isStaticPod()
-                                ? Steps.remove(
-                                                "To remove it once it is stopped",
-                                                member.get().id())
-                                        .on(NextStep.Scope.HEALTHY_HOST)
-                                : Steps.LEAVE.withPurpose("To remove it"))
+                        context.spelling()
+                                .spell(
+                                        context.spelling().supervisor() == Supervisor.KUBELET
+                                                ? Steps.remove(
+                                                                "To remove it once it is stopped",
+                                                                member.get().id())
+                                                        .on(Place.HEALTHY_HOST)
+                                                : Steps.LEAVE.withPurpose("To remove it")))
                 : memberIdentified(context);
     }
 
-    private static GateResult memberDead(OtherMembers others, ManualCommands commands) {
+    private static GateResult memberDead(OtherMembers others, Spelling spelling) {
         Member member = others.subject().orElseThrow();
         ClusterView cluster = others.cluster();
         if (cluster.liveness(member) != Liveness.ALIVE) {
             return pass(member.label() + " is not responding.");
         }
-        if (commands.isStaticPod()) {
+        if (spelling.supervisor() == Supervisor.KUBELET) {
             return fail(
                             member.label() + " is running.",
-                            new NextStep("To stop it", commands.stop()).on(member.hostName()))
+                            spelling.spell(Step.at(Place.named(member.hostName()), "To stop it", Control.STOP)))
                     .withCause(GateId.MEMBER_IDENTIFIED);
         }
-        NextStep stopEtcd = new NextStep(
-                        "If that host has no agent",
-                        ManualCommands.systemd(commands.unit()).stop())
-                .on(member.hostName())
-                .optional();
+        NextStep stopEtcd =
+                spelling.spell(Step.at(Place.named(member.hostName()), "If that host has no agent", Control.STOP)
+                        .optional());
         if (cluster.status(member.id()).isEmpty()) {
             return fail(
                     "A process is listening at the address of " + member.label() + ".",
-                    Steps.LEAVE.withPurpose("If it is that member").on(member.hostName()),
+                    spelling.spell(
+                            Steps.LEAVE.withPurpose("If it is that member").on(member.hostName())),
                     stopEtcd);
         }
-        return fail(member.label() + " is running.", Steps.LEAVE.withPurpose("").on(member.hostName()), stopEtcd)
+        return fail(
+                        member.label() + " is running.",
+                        spelling.spell(Steps.LEAVE.withPurpose("").on(member.hostName())),
+                        stopEtcd)
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
 
@@ -219,8 +228,8 @@ public final class RemovalGates {
     }
 
     /** Checks whether the agent can control the unit. */
-    public static GateView checkUnit(HealthObservation observation, ManualCommands manualCommands) {
-        return StopGates.unitState(observation, manualCommands).toView(GateId.UNIT_STATE);
+    public static GateView checkUnit(HealthObservation observation, Spelling spelling) {
+        return StopGates.unitState(observation, spelling).toView(GateId.UNIT_STATE);
     }
 
     /**
@@ -234,7 +243,8 @@ public final class RemovalGates {
             MemberId leaving,
             Optional<ConfiguredMember> configured,
             Optional<MemberId> dataOwner,
-            Set<GateId> overrides) {
+            Set<GateId> overrides,
+            Spelling spelling) {
         ClusterView cluster = observation.cluster();
         HostIdentity identity = HostIdentity.find(cluster, configured, dataOwner);
         if (identity.original().isPresent()) {
@@ -262,7 +272,8 @@ public final class RemovalGates {
                     "The agent monitors member " + cluster.label(leaving) + ", but etcd's data or settings belong to "
                             + cluster.label(otherMember.get()) + ".",
                     CHECK_CONFIG,
-                    removeFromAnotherHost(cluster.find(leaving).isPresent() ? leaving : otherMember.get()));
+                    spelling.spell(
+                            removeFromAnotherHost(cluster.find(leaving).isPresent() ? leaving : otherMember.get())));
         }
         if (cluster.status(leaving).isPresent()
                 && observation
@@ -273,7 +284,7 @@ public final class RemovalGates {
                     GateId.SAME_MEMBER,
                     "The unit is down, but " + cluster.label(leaving)
                             + " responds, so it runs outside its unit or on another host.",
-                    new NextStep("To find a local process", "ss -ltnp"));
+                    NextStep.here("To find a local process", new Shell("ss -ltnp")));
         }
         return cluster.find(leaving)
                 .map(member -> hasAddressOf(member, cluster))
@@ -300,9 +311,9 @@ public final class RemovalGates {
     }
 
     /** Returns the alternative to {@code leave} for a host on which the agent cannot move the data aside. */
-    public static NextStep removeFromAnotherHost(MemberId member) {
+    public static Step removeFromAnotherHost(MemberId member) {
         return Steps.remove("Alternatively, stop and disable etcd here. To remove the member", member)
-                .on(Scope.HEALTHY_HOST)
+                .on(Place.HEALTHY_HOST)
                 .optional();
     }
 }

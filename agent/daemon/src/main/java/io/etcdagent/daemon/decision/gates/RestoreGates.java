@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.EtcdVersion;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -165,7 +166,7 @@ public final class RestoreGates {
     }
 
     /** Checks the start of a member that was stopped for a rebuild on the host of {@code source}. */
-    public static GateView notRebuilt(String source, ClusterView cluster, Set<GateId> overrides) {
+    public static GateView notRebuilt(String source, ClusterView cluster, Set<GateId> overrides, Spelling spelling) {
         // No retry option: pasting the override could give two clusters.
         GateResult result = StartSafety.mayReturnAfterRebuildStop(cluster)
                 ? pass("The old cluster serves.")
@@ -174,7 +175,7 @@ public final class RestoreGates {
                                 + ", which may already have a new cluster.",
                         "Override this gate only if " + source
                                 + " still has its old data and no operation, or is lost for good.",
-                        cluster.otherClusters().isEmpty() ? Steps.START_ALL : NextStep.findCause());
+                        cluster.otherClusters().isEmpty() ? spelling.spell(Steps.START_ALL) : NextStep.findCause());
         return result.toView(GateId.NOT_REBUILT, false, overrides);
     }
 }

@@ -10,15 +10,18 @@ import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Place;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -54,7 +57,7 @@ public final class StartGates {
     private final StartExpectation expectation;
     private final Duration settleTime;
     private final Set<GateId> overrides;
-    private final ManualCommands manualCommands;
+    private final Spelling spelling;
     private final LongSupplier nanoClock;
 
     private @Nullable Long leaderCommitIndex;
@@ -74,7 +77,7 @@ public final class StartGates {
             StartExpectation expectation,
             Duration settleTime,
             Set<GateId> overrides,
-            ManualCommands manualCommands,
+            Spelling spelling,
             LongSupplier nanoClock) {
         this.clusterId = clusterId;
         this.memberId = memberId;
@@ -82,7 +85,7 @@ public final class StartGates {
         this.expectation = expectation;
         this.settleTime = settleTime;
         this.overrides = overrides;
-        this.manualCommands = manualCommands;
+        this.spelling = spelling;
         this.nanoClock = nanoClock;
     }
 
@@ -180,8 +183,8 @@ public final class StartGates {
     private GateResult failWrongMember(String actual) {
         return fail(
                 "Expected " + describe(memberId, clusterId) + ", found " + actual + ".",
-                new NextStep("To check the data directory and the initial cluster", manualCommands.settings()),
-                new NextStep("To compare with the member list", GateMessages.MEMBERS_COMMAND));
+                spelling.here("To check the data directory and the initial cluster", Control.SETTINGS),
+                NextStep.here("To compare with the member list", Show.MEMBERS));
     }
 
     private static String describe(MemberId member, ClusterId cluster) {
@@ -249,7 +252,7 @@ public final class StartGates {
                 "The members have changed from " + toHex(expectation.members()) + " to " + toHex(currentMembers)
                         + ". Unless this was intended, the cluster has split.",
                 NextStep.findCause(),
-                NextStep.run("etcd-agentctl health").on(NextStep.Scope.OTHER_HOSTS));
+                NextStep.at(Place.OTHER_HOSTS, "", Show.CAUSE));
     }
 
     private static List<String> toHex(Set<MemberId> members) {
@@ -289,7 +292,7 @@ public final class StartGates {
         if (elapsed.compareTo(settleTime) >= 0) {
             return pass(evidence);
         }
-        GateResult result = fail(evidence, new NextStep("To see which gate keeps failing", "etcd-agentctl operations"));
+        GateResult result = fail(evidence, NextStep.here("To see which gate keeps failing", Show.OPERATIONS));
         return failedGates.isEmpty()
                 ? result
                 : result.withCause(GateId.find(failedGates.get(0).name()).orElseThrow());
@@ -303,10 +306,10 @@ public final class StartGates {
     }
 
     private NextStep showUnitStatus() {
-        return new NextStep("To check the unit", manualCommands.status());
+        return spelling.here("To check the unit", Control.STATUS);
     }
 
     private NextStep showLog() {
-        return new NextStep("To read etcd's log", manualCommands.log());
+        return spelling.here("To read etcd's log", Control.LOG);
     }
 }

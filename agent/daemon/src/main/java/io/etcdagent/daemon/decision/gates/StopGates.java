@@ -5,7 +5,6 @@ import static io.etcdagent.daemon.decision.gates.Gate.soft;
 import static io.etcdagent.daemon.decision.gates.GateMessages.AWAIT_CATCH_UP;
 import static io.etcdagent.daemon.decision.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.decision.gates.GateMessages.CHECK_CONFIG;
-import static io.etcdagent.daemon.decision.gates.GateMessages.MEMBERS_COMMAND;
 import static io.etcdagent.daemon.decision.gates.GateMessages.SHOW_LOCK;
 import static io.etcdagent.daemon.decision.gates.GateMessages.join;
 import static io.etcdagent.daemon.decision.gates.GateMessages.joinSentences;
@@ -20,14 +19,19 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Place;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -44,7 +48,7 @@ public final class StopGates {
 
     /** The gates in display order. */
     public static final List<Gate<GateInput>> GATES = List.of(
-            hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.manualCommands())),
+            hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.spelling())),
             hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
             hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
             hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersHealthy)),
@@ -102,8 +106,8 @@ public final class StopGates {
     }
 
     /** Passes if systemd reports the unit's state. Otherwise the agent could not stop or start the unit either. */
-    static GateResult unitState(HealthObservation observation, ManualCommands manualCommands) {
-        NextStep checkUnit = new NextStep("To check the unit", manualCommands.status());
+    static GateResult unitState(HealthObservation observation, Spelling spelling) {
+        NextStep checkUnit = spelling.here("To check the unit", Control.STATUS);
         if (observation.unit().isEmpty()) {
             return fail(describeUnitError(observation), checkUnit);
         }
@@ -151,7 +155,7 @@ public final class StopGates {
                             + status.clusterId().hex());
             return fail(
                     "The member list is from cluster " + list.clusterId().hex() + ", but " + details + ".",
-                    new NextStep("To find the member with the wrong data or URL", MEMBERS_COMMAND));
+                    NextStep.here("To find the member with the wrong data or URL", Show.MEMBERS));
         }
         return pass(statuses.size() + " of " + list.members().size() + " members of cluster "
                 + list.clusterId().hex() + " are reachable.");
@@ -374,7 +378,10 @@ public final class StopGates {
             return fail(
                     "The disruption record of operation " + removed.operation()
                             + " was removed, so other members could be stopped at the same time.",
-                    new NextStep("To see who removed it, run on each node", "journalctl -u etcd-agent -g ' -> '"));
+                    NextStep.at(
+                            Place.EVERY_HOST,
+                            "To see who removed it",
+                            new Shell("journalctl -u etcd-agent -g ' -> '")));
         }
         if (record instanceof RecordState.OwnedByOther other) {
             // If the cluster is split, the owner may belong to the other cluster and cannot remove this record.
@@ -397,7 +404,7 @@ public final class StopGates {
                     ? pass(evidence)
                     : fail(
                             evidence + " Its lease was not renewed in time.",
-                            new NextStep("To check for slow members", MEMBERS_COMMAND));
+                            NextStep.here("To check for slow members", Show.MEMBERS));
         }
         if (lock instanceof LockState.Free) {
             return pass("The restart lock is free.");
@@ -427,9 +434,7 @@ public final class StopGates {
                     "The member at the local endpoint is " + label + ", but the local unit runs "
                             + unitMember.get().label() + ", so the safety checks would apply to the wrong member.",
                     CHECK_CONFIG,
-                    new NextStep(
-                                    "Set ETCD_AGENT_ENDPOINT to the member on this host, then run",
-                                    "systemctl restart etcd-agent")
+                    NextStep.here("Set ETCD_AGENT_ENDPOINT to the member on this host. Then", ControlAgent.RESTART)
                             .optional());
         }
         MemberId expectedId = context.expectedMemberId().orElse(localId);
@@ -437,7 +442,7 @@ public final class StopGates {
             return fail(
                     "The member at the local endpoint is " + label + ", but this operation is for "
                             + cluster.label(expectedId) + ".",
-                    new NextStep("To check ETCD_AGENT_ENDPOINT", "etcd-agent --check-config"));
+                    NextStep.here("To check ETCD_AGENT_ENDPOINT", ControlAgent.CHECK_CONFIG));
         }
         return pass("The local member is " + label + ".");
     }

@@ -98,9 +98,10 @@ final class CertificateCheck {
                     && !peerAuthorities.isEmpty()
                     && !client.get().first().orElseThrow().clientAuthentication()) {
                 findings.add(invalidCertificate(
-                        "The peer certificate " + client.get().file()
-                                + " lacks the extended key usage clientAuth, so the other members would reject it.",
-                        RENEW_REMEDY).concerningFiles(List.of(client.get().file())));
+                                "The peer certificate " + client.get().file()
+                                        + " lacks the extended key usage clientAuth, so the other members would reject it.",
+                                RENEW_REMEDY)
+                        .concerningFiles(List.of(client.get().file())));
             }
         }
         return findings;
@@ -111,9 +112,10 @@ final class CertificateCheck {
         CertificateInfo info = certificate.first().orElseThrow();
         if (!info.serverAuthentication()) {
             findings.add(invalidCertificate(
-                    "The peer certificate " + certificate.file()
-                            + " lacks the extended key usage serverAuth, so the other members would reject it.",
-                    RENEW_REMEDY).concerningFiles(List.of(certificate.file())));
+                            "The peer certificate " + certificate.file()
+                                    + " lacks the extended key usage serverAuth, so the other members would reject it.",
+                            RENEW_REMEDY)
+                    .concerningFiles(List.of(certificate.file())));
         }
         // With DNS discovery, the members verify the domain instead of the peer URL's host.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
@@ -122,9 +124,11 @@ final class CertificateCheck {
         for (URI url : settings.urls("initial-advertise-peer-urls").value()) {
             if (url.getScheme().equals("https") && !info.matchesHost(UrlHost.of(url))) {
                 findings.add(invalidCertificate(
-                        "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
-                                + " but not for the peer URL " + url + ".",
-                        "Reissue it with " + UrlHost.of(url) + " as a subject alternative name").concerningFiles(List.of(certificate.file())).concerning(List.of("initial-advertise-peer-urls")));
+                                "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
+                                        + " but not for the peer URL " + url + ".",
+                                "Reissue it with " + UrlHost.of(url) + " as a subject alternative name")
+                        .concerningFiles(List.of(certificate.file()))
+                        .concerning(List.of("initial-advertise-peer-urls")));
             }
         }
     }
@@ -150,22 +154,25 @@ final class CertificateCheck {
             boolean trusted = authorities.isEmpty() || isTrusted(chain, authorities, now);
             if (info.isPresent() && !isValid(info.get(), now)) {
                 findings.add(invalidCertificate(
-                        "The certificate " + path.get() + " is only valid from "
-                                + info.get().notBefore() + " to " + info.get().notAfter() + ".",
-                        RENEW_REMEDY).concerningFiles(List.of(path.get())));
+                                "The certificate " + path.get() + " is only valid from "
+                                        + info.get().notBefore() + " to "
+                                        + info.get().notAfter() + ".",
+                                RENEW_REMEDY)
+                        .concerningFiles(List.of(path.get())));
             } else if (!trusted) {
-                findings.add(
-                        invalidCertificate(
+                findings.add(invalidCertificate(
                                 "The certificate " + path.get() + " does not chain to a valid CA in "
                                         + authorities.get(0) + ".",
-                                "Restore a certificate from that CA. To change the CA, first add the new one to the CA files of all members and restart each member").concerningFiles(List.of(path.get(), authorities.get(0))));
+                                "Restore a certificate from that CA. To change the CA, first add the new one to the CA files of all members and restart each member")
+                        .concerningFiles(List.of(path.get(), authorities.get(0))));
             }
             return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {
             findings.add(new PreflightFinding(
-                    Kind.SETTINGS_REJECTED,
-                    "Cannot load a TLS file: " + e.getMessage() + ".",
-                    "Correct the file or the setting that refers to it").concerningFiles(e.files()));
+                            Kind.SETTINGS_REJECTED,
+                            "Cannot load a TLS file: " + e.getMessage() + ".",
+                            "Correct the file or the setting that refers to it")
+                    .concerningFiles(e.files()));
             return Optional.empty();
         }
     }

@@ -18,8 +18,14 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.files.UntrustedLinkException;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -68,9 +74,10 @@ final class DataCheck {
         } catch (IOException e) {
             // etcd runs as the same user and would exit with the same error. The finding must not block a recovery.
             return List.of(new PreflightFinding(
-                    Kind.NO_DATABASE,
-                    "Cannot read etcd's data: " + e + ".",
-                    "Check the disk and the owner of the data directory").concerningFiles(List.of(nextStart.settings().walDirectory().value())));
+                            Kind.NO_DATABASE,
+                            "Cannot read etcd's data: " + e + ".",
+                            "Check the disk and the owner of the data directory")
+                    .concerningFiles(List.of(nextStart.settings().walDirectory().value())));
         }
     }
 
@@ -133,19 +140,21 @@ final class DataCheck {
         }
         if (runningWal.isPresent() && hasWal(runningWal.get()) && !Files.isSameFile(runningWal.get(), configuredWal)) {
             return List.of(new PreflightFinding(
-                    Kind.WRONG_DATA,
-                    "etcd would start with the data in " + configuredWal + ", but its current data is in "
-                            + runningWal.get() + ".",
-                    movedDataRemedy(nextStart)).concerningFiles(List.of(configuredWal, runningWal.get())));
+                            Kind.WRONG_DATA,
+                            "etcd would start with the data in " + configuredWal + ", but its current data is in "
+                                    + runningWal.get() + ".",
+                            movedDataRemedy(nextStart))
+                    .concerningFiles(List.of(configuredWal, runningWal.get())));
         }
         List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
         if (Files.notExists(databaseFile)) {
             // With a separate WAL directory, this means that the data directory is lost or not mounted.
             findings.add(new PreflightFinding(
-                    nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
-                    "The database file " + databaseFile + " does not exist.",
-                    CHECK_PATH_REMEDY).concerningFiles(List.of(databaseFile)));
+                            nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
+                            "The database file " + databaseFile + " does not exist.",
+                            CHECK_PATH_REMEDY)
+                    .concerningFiles(List.of(databaseFile)));
         }
         return findings;
     }
@@ -175,16 +184,17 @@ final class DataCheck {
 
     private PreflightFinding notMounted(String mountPoint, NextStart nextStart) {
         // A running etcd would keep using the files that the mount hides.
-        String stop =
-                nextStart.runningSettings().isPresent() ? nextStart.commands().stop() + " && " : "";
+        Shell mount = new Shell("mount " + ShellWords.quote(mountPoint));
+        List<Action> actions = nextStart.runningSettings().isPresent()
+                ? List.of(Control.STOP, mount, Show.PROGRESS)
+                : List.of(mount, Show.PROGRESS);
         return new PreflightFinding(
-                Kind.VOLUME_NOT_MOUNTED,
-                "etcd's data was on a volume at " + mountPoint + ", which is not mounted.",
-                List.of(
-                        new NextStep(
-                                "To mount it and check again",
-                                stop + "mount " + ShellWords.quote(mountPoint) + " && etcd-agentctl health"),
-                        volumes.forgetStep())).concerningFiles(List.of(Path.of(mountPoint)));
+                        Kind.VOLUME_NOT_MOUNTED,
+                        "etcd's data was on a volume at " + mountPoint + ", which is not mounted.",
+                        List.of(
+                                new Step(Place.HERE, "To mount it and check again", actions, null),
+                                Step.here(Volumes.FORGET, volumes.forget()).optional()))
+                .concerningFiles(List.of(Path.of(mountPoint)));
     }
 
     /** A link is no inhibitor and says nothing about the data, but etcd follows it and then usually exits. */
@@ -192,15 +202,16 @@ final class DataCheck {
         Path link = new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.empty()).inhibitorPath();
         return Files.isSymbolicLink(link)
                 ? Optional.of(new PreflightFinding(
-                        Kind.NO_DATABASE,
-                        link + " is a symbolic link, through which etcd would test its write access.",
-                        "Find out who created the link, and delete it").concerningFiles(List.of(link)))
+                                Kind.NO_DATABASE,
+                                link + " is a symbolic link, through which etcd would test its write access.",
+                                "Find out who created the link, and delete it")
+                        .concerningFiles(List.of(link)))
                 : Optional.empty();
     }
 
     private static PreflightFinding stoppedForRebuild(String source, boolean mayStart) {
-        NextStep repeat = NextStep.manual("To go on, repeat that command with the same list in --host");
-        List<NextStep> steps = mayStart
+        Step repeat = Step.manual("To go on, repeat that command with the same list in --host");
+        List<Step> steps = mayStart
                 ? List.of(Steps.START.withPurpose("To go back to the old cluster, which serves"), repeat.optional())
                 : List.of(repeat, Steps.START_ALL.optional());
         return new PreflightFinding(
@@ -213,7 +224,7 @@ final class DataCheck {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
                 "The directory " + data.inhibitorPath() + " prevents etcd from starting. " + reason,
-                List.of(NextStep.findCause()));
+                List.of(Step.FIND_CAUSE));
     }
 
     /**
@@ -295,11 +306,14 @@ final class DataCheck {
         return cluster.members().stream().flatMap(list -> list.members().stream());
     }
 
-    private static String movedDataRemedy(NextStart nextStart) {
-        return "Revert data-dir and wal-dir, or move the data "
-                + (nextStart.commands().isStaticPod()
-                        ? "while etcd is stopped"
-                        : "between etcd-agentctl stop and etcd-agentctl start");
+    private static List<Step> movedDataRemedy(NextStart nextStart) {
+        Step fix = Step.manual("Revert data-dir and wal-dir, or move the data while etcd is stopped");
+        // No gate protects the stop of a static pod.
+        return nextStart.runningSettings().isPresent()
+                        && nextStart.sources().pod().isEmpty()
+                ? List.of(
+                        fix, Step.here("To stop it for the move", Operate.STOP).optional())
+                : List.of(fix);
     }
 
     private static PreflightFinding noData(NextStart nextStart, Path directory, Optional<Path> runningWal)
@@ -307,14 +321,18 @@ final class DataCheck {
         String message = "There is no data in " + directory + ", so etcd could bootstrap an empty cluster.";
         if (runningWal.isPresent() && hasWal(runningWal.get())) {
             return new PreflightFinding(
-                    Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", movedDataRemedy(nextStart)).concerningFiles(List.of(directory, runningWal.get()));
+                            Kind.WRONG_DATA,
+                            message + " Its data is in " + runningWal.get() + ".",
+                            movedDataRemedy(nextStart))
+                    .concerningFiles(List.of(directory, runningWal.get()));
         }
-        String checkPath = CHECK_PATH_REMEDY
-                + (nextStart.isComplete()
-                        ? ""
-                        : ". If the data was moved, run: "
-                                + nextStart.commands().start());
-        return new PreflightFinding(Kind.NO_DATA, message, checkPath).concerningFiles(List.of(directory));
+        Step checkPath = Step.manual(CHECK_PATH_REMEDY);
+        List<Step> steps = nextStart.isComplete()
+                ? List.of(checkPath)
+                : List.of(
+                        checkPath,
+                        Step.here("If the data was moved", Control.START).optional());
+        return new PreflightFinding(Kind.NO_DATA, message, steps).concerningFiles(List.of(directory));
     }
 
     /**
@@ -327,11 +345,15 @@ final class DataCheck {
         LocalData local = LocalData.read(directory);
         if (local.isForeignTo(cluster)) {
             return List.of(new PreflightFinding(
-                    Kind.WRONG_DATA,
-                    "The data in " + directory + " belongs to cluster "
-                            + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "
-                            + cluster.members().orElseThrow().clusterId().hex() + ".",
-                    "Check data-dir and the mounted disk").concerningFiles(List.of(directory)));
+                            Kind.WRONG_DATA,
+                            "The data in " + directory + " belongs to cluster "
+                                    + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "
+                                    + cluster.members()
+                                            .orElseThrow()
+                                            .clusterId()
+                                            .hex() + ".",
+                            "Check data-dir and the mounted disk")
+                    .concerningFiles(List.of(directory)));
         }
         EtcdSettings settings = nextStart.settings();
         ConfiguredMember configured = new ConfiguredMember(
@@ -346,9 +368,10 @@ final class DataCheck {
                                 || (!configured.sharesPeerUrl(owner)
                                         && !identity.id().equals(local.member())))
                 ? List.of(new PreflightFinding(
-                        Kind.WRONG_DATA,
-                        "The data in " + directory + " belongs to another member, " + owner.label() + ".",
-                        "Check data-dir and the mounted disk").concerningFiles(List.of(directory)))
+                                Kind.WRONG_DATA,
+                                "The data in " + directory + " belongs to another member, " + owner.label() + ".",
+                                "Check data-dir and the mounted disk")
+                        .concerningFiles(List.of(directory)))
                 : List.of();
     }
 

@@ -12,7 +12,8 @@ import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Step;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -293,15 +294,17 @@ final class EtcdValidator {
                     "etcd crashed while validating its configuration (exit status " + result.exitStatus() + ").",
                     "Check that etcd is installed correctly"));
         }
-        String location = nextStart
+        List<Step> steps = nextStart
                 .configFile()
-                .map(file -> file.path().toString())
-                .orElse("the unit or its environment file. To show the unit, run: systemctl cat "
-                        + ShellWords.quote(nextStart.unit()));
+                .map(file -> List.of(Step.manual("Correct it in " + file.path())))
+                .orElse(List.of(
+                        Step.manual("Correct it in the unit or its environment file"),
+                        Step.here("To show the unit", Control.SETTINGS).optional()));
         return List.of(new PreflightFinding(
-                Kind.SETTINGS_REJECTED,
-                "etcd's configuration is invalid: " + Redaction.redactOutput(reason, nextStart.settings())
-                        + (reason.endsWith(".") ? "" : "."),
-                "Correct it in " + location).concerning(nextStart.settings().findMentioned(Redaction.redactOutput(reason, nextStart.settings()))));
+                        Kind.SETTINGS_REJECTED,
+                        "etcd's configuration is invalid: " + Redaction.redactOutput(reason, nextStart.settings())
+                                + (reason.endsWith(".") ? "" : "."),
+                        steps)
+                .concerning(nextStart.settings().findMentioned(Redaction.redactOutput(reason, nextStart.settings()))));
     }
 }

@@ -36,7 +36,8 @@ final class ForceNewClusterCheck {
     static List<PreflightFinding> check(NextStart nextStart) {
         if (nextStart.settings().isEnabled(SETTING)) {
             return List.of(
-                    proven(nextStart.settings().get(SETTING).orElseThrow().source() + " is set").concerning(List.of(SETTING)));
+                    proven(nextStart.settings().get(SETTING).orElseThrow().source() + " is set")
+                            .concerning(List.of(SETTING)));
         }
         List<PreflightFinding> findings = new ArrayList<>();
         nextStart

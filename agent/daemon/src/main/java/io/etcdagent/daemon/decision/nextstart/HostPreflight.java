@@ -25,8 +25,12 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.StateFile;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -135,7 +139,7 @@ public final class HostPreflight implements Preflight {
             }
             findings.addAll(validation);
         } catch (UnitException e) {
-            String remedy = "Run: etcd-agent --check-config";
+            List<Step> remedy = List.of(Step.here("To see what the agent can read", ControlAgent.CHECK_CONFIG));
             findings.add(
                     e.kind() == UnitException.Kind.OTHER
                             ? new PreflightFinding(
@@ -225,7 +229,7 @@ public final class HostPreflight implements Preflight {
                     Kind.NOT_CHECKED,
                     "The files of " + nextStart.unit()
                             + " have changed since systemd loaded them. Only the loaded version was checked.",
-                    "Run: systemctl daemon-reload"));
+                    List.of(Step.here("To load them", PendingRestart.RELOAD_UNITS))));
         }
         List<Path> environmentFiles = nextStart.sources().environmentFiles();
         Optional<Path> configFile = EtcdSettings.of(
@@ -237,15 +241,17 @@ public final class HostPreflight implements Preflight {
                 || (nextStart.command().isEtcd()
                         && Stream.concat(environmentFiles.stream(), configFile.stream())
                                 .noneMatch(this::isHidden));
-        String remedy = "Correct the file or the setting that refers to it: systemctl cat "
-                + ShellWords.quote(nextStart.unit());
+        Step correct = Step.here("Correct the file or the setting that refers to it", Control.SETTINGS);
         for (ConfigProblem error : nextStart.errors()) {
             findings.add(
                     errorsAreCertain
                             ? new PreflightFinding(
-                                    Kind.SETTINGS_REJECTED,
-                                    error.message() + ".",
-                                    Objects.requireNonNullElse(error.remedy(), remedy)).concerningFiles(error.files())
+                                            Kind.SETTINGS_REJECTED,
+                                            error.message() + ".",
+                                            List.of(Optional.ofNullable(error.remedy())
+                                                    .map(Step::manual)
+                                                    .orElse(correct)))
+                                    .concerningFiles(error.files())
                             : notChecked(error.message()));
         }
         Optional<Path> hiddenFile =
@@ -259,33 +265,37 @@ public final class HostPreflight implements Preflight {
 
     private static PreflightFinding unreadable(ConfigProblem problem, Optional<Path> hiddenFile) {
         return new PreflightFinding(
-                Kind.SETTINGS_UNREADABLE,
-                problem.message()
-                        + ". They are not checked before a restart, and this member's data cannot be replaced.",
-                hiddenFile
-                        .map(file -> "The agent's sandbox hides " + file + ". Move it to /etc, and update the unit")
-                        .orElse(Objects.requireNonNullElse(problem.remedy(), "Correct the file"))).concerningFiles(problem.files());
+                        Kind.SETTINGS_UNREADABLE,
+                        problem.message()
+                                + ". They are not checked before a restart, and this member's data cannot be replaced.",
+                        hiddenFile
+                                .map(file ->
+                                        "The agent's sandbox hides " + file + ". Move it to /etc, and update the unit")
+                                .orElse(Objects.requireNonNullElse(problem.remedy(), "Correct the file")))
+                .concerningFiles(problem.files());
     }
 
     /** etcd cannot validate the flags of a pod, because its binary is in the image. */
     private static List<PreflightFinding> checkPod(NextStart.Pod pod, NextStart nextStart) {
         String host = NodeIdentity.readHostName();
-        NextStep fix = pod.restorable()
+        Step fix = pod.restorable()
                 ? Steps.restoreManifest(pod, host, nextStart.runningSettings().isPresent())
-                : NextStep.manual("Correct " + pod.manifest());
+                : Step.manual("Correct " + pod.manifest());
         Stream<PreflightFinding> copies = pod.copies().stream()
                 .map(copy -> new PreflightFinding(
                         Kind.STRAY_MANIFEST,
                         "The kubelet may run " + ShellWords.quote(copy) + " in place of " + pod.manifest()
                                 + ", because it reads files of any extension.",
-                        List.of(new NextStep(
-                                "To move it, which restarts etcd, on one host at a time",
-                                Steps.requireHost(host) + " && mv --backup=numbered " + ShellWords.quote(copy) + " "
-                                        + (Files.exists(pod.manifest()) ? "/etc/kubernetes/" : pod.manifest())))));
+                        List.of(Step.here(
+                                "To move it, which restarts etcd, while no other member is restarting",
+                                KubeadmSpelling.requireHost(host),
+                                new Shell("mv --backup=numbered " + ShellWords.quote(copy) + " "
+                                        + (Files.exists(pod.manifest()) ? "/etc/kubernetes/" : pod.manifest()))))));
         return Stream.concat(
                         nextStart.errors().stream()
                                 .map(error -> new PreflightFinding(
-                                        Kind.SETTINGS_REJECTED, error.message() + ".", List.of(fix)).concerningFiles(error.files())),
+                                                Kind.SETTINGS_REJECTED, error.message() + ".", List.of(fix))
+                                        .concerningFiles(error.files())),
                         copies)
                 .toList();
     }
@@ -323,9 +333,10 @@ public final class HostPreflight implements Preflight {
                 PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
         if (change != null && !change.isPossibleAlias()) {
             return List.of(new PreflightFinding(
-                    Kind.PEER_URL_MISMATCH,
-                    change.describe(),
-                    List.of(NextStep.manual("If the setting is wrong, revert it"), Steps.SHOW_PEER_URL_UPDATE)).concerning(List.of("initial-advertise-peer-urls")));
+                            Kind.PEER_URL_MISMATCH,
+                            change.describe(),
+                            List.of(Step.manual("If the setting is wrong, revert it"), Steps.SHOW_PEER_URL_UPDATE))
+                    .concerning(List.of("initial-advertise-peer-urls")));
         }
         List<URI> listedUrls = member.get().peerUrls();
         // Only a change is reported, because NAT or a proxy may explain an existing mismatch.
@@ -333,10 +344,14 @@ public final class HostPreflight implements Preflight {
                 && listensOn(nextStart.runningSettings().get(), listedUrls)
                 && !listensOn(nextStart.settings(), listedUrls)) {
             return List.of(new PreflightFinding(
-                    Kind.PEER_URL_MISMATCH,
-                    "etcd would no longer listen on its peer URL " + joinUrls(listedUrls) + " ("
-                            + nextStart.settings().urls("listen-peer-urls").source() + ").",
-                    "Revert the setting").concerning(List.of("listen-peer-urls")));
+                            Kind.PEER_URL_MISMATCH,
+                            "etcd would no longer listen on its peer URL " + joinUrls(listedUrls) + " ("
+                                    + nextStart
+                                            .settings()
+                                            .urls("listen-peer-urls")
+                                            .source() + ").",
+                            "Revert the setting")
+                    .concerning(List.of("listen-peer-urls")));
         }
         return List.of();
     }
@@ -366,11 +381,15 @@ public final class HostPreflight implements Preflight {
     private static List<PreflightFinding> checkOverruns(EtcdSettings settings) {
         return settings.names().stream()
                 .filter(name -> EtcdSettings.isPath(name) && EtcdSettings.isPrintable(name))
-                .filter(name -> settings.isSet(name) && Redaction.hadOverrun(settings.get(name).orElseThrow().value()))
+                .filter(name -> settings.isSet(name)
+                        && Redaction.hadOverrun(settings.get(name).orElseThrow().value()))
                 .map(name -> new PreflightFinding(
-                        Kind.SETTINGS_REJECTED,
-                        "The value of " + settings.get(name).orElseThrow().source() + " includes the text that follows it.",
-                        "Add its closing quote").concerning(List.of(name)))
+                                Kind.SETTINGS_REJECTED,
+                                "The value of "
+                                        + settings.get(name).orElseThrow().source()
+                                        + " includes the text that follows it.",
+                                "Add its closing quote")
+                        .concerning(List.of(name)))
                 .toList();
     }
 
@@ -419,7 +438,7 @@ public final class HostPreflight implements Preflight {
             return List.of(new PreflightFinding(
                     Kind.HOST_COMMAND_UNUSABLE,
                     "ETCD_AGENT_ETCD_COMMAND is unusable: " + unusable.get() + ".",
-                    List.of(new NextStep("To copy etcd out of its image", Deployment.COPY_COMMAND))));
+                    List.of(Step.here("To copy etcd out of its image", new Shell(Deployment.COPY_COMMAND)))));
         }
         // systemd may run a wrapper as root.
         if (nextStart.command().isEtcd() ? !Files.isExecutable(program) : Files.notExists(program)) {
@@ -454,9 +473,10 @@ public final class HostPreflight implements Preflight {
                     findings.add(
                             nextStart.usesHostCommand() && finding.isProven()
                                     ? new PreflightFinding(
-                                            Kind.HOST_COMMAND_REJECTED,
-                                            "With ETCD_AGENT_ETCD_COMMAND: " + finding.message(),
-                                            finding.nextSteps()).concerning(finding.settings())
+                                                    Kind.HOST_COMMAND_REJECTED,
+                                                    "With ETCD_AGENT_ETCD_COMMAND: " + finding.message(),
+                                                    finding.nextSteps())
+                                            .concerning(finding.settings())
                                     : finding);
                 }
             }

@@ -210,8 +210,8 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     /** Returns this setup with the certificates and keys of a later one, which a running etcd has picked up. */
     MemberSetup withReloadedFilesOf(MemberSetup later) {
         Map<String, Part> merged = new TreeMap<>(parts);
-        merged.replaceAll(
-                (name, part) -> ConfigItem.parse(part.item()).isReloaded() ? later.parts.getOrDefault(name, part) : part);
+        merged.replaceAll((name, part) ->
+                ConfigItem.parse(part.item()).isReloaded() ? later.parts.getOrDefault(name, part) : part);
         return new MemberSetup(salt, etcdVersion, merged);
     }
 

@@ -1,13 +1,18 @@
 package io.etcdagent.daemon.decision.nextstart;
 
-import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
 import java.util.List;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The changes that etcd will pick up only when it restarts.
@@ -24,7 +29,8 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
 
     public static final PendingRestart NONE = new PendingRestart(List.of(), Optional.empty());
 
-    public static final NextStep RELOAD = new NextStep("To load the unit's files", "systemctl daemon-reload");
+    public static final Shell RELOAD_UNITS = new Shell("systemctl daemon-reload");
+    public static final NextStep RELOAD = NextStep.here("To load the unit's files", RELOAD_UNITS);
 
     public PendingRestart(List<String> reasons, Optional<Notice> error) {
         this(reasons, error, false);
@@ -48,7 +54,7 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
     }
 
     /** Returns the health check. It suggests no restart that the preflight would refuse. */
-    CheckView toView(ManualCommands commands, PreflightReport preflight) {
+    CheckView toView(Spelling spelling, PreflightReport preflight) {
         CheckState state = isPending() || reloadNeeded
                 ? CheckState.WARNING
                 : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
@@ -61,19 +67,24 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
                 "count",
                 "etcd applies changes to its binary, settings and CA files only when it starts, which may be after a"
                         + " crash or a reboot.",
-                remedy(commands, preflight));
+                remedy(spelling, preflight));
     }
 
-    private @Nullable String remedy(ManualCommands commands, PreflightReport preflight) {
+    private List<NextStep> remedy(Spelling spelling, PreflightReport preflight) {
         if (reloadNeeded) {
-            return RELOAD.purpose() + ": " + RELOAD.command();
+            return List.of(RELOAD);
         }
         if (!isPending() || !preflight.restartBlockers().isEmpty()) {
-            return null;
+            return List.of();
         }
-        return commands.isStaticPod()
-                ? "The kubelet applies a changed manifest by itself. Otherwise, on one healthy host at a time: "
-                        + commands.restart()
-                : "Restart the members that have changed: etcd-agentctl rolling-restart --if-required";
+        return List.of(
+                spelling.supervisor() == Supervisor.KUBELET
+                        ? spelling.here(
+                                "The kubelet applies a changed manifest by itself. Otherwise, while all members are healthy",
+                                Control.RESTART)
+                        : spelling.here(
+                                "Restart the members that have changed",
+                                new StartRollout(
+                                        RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true))));
     }
 }

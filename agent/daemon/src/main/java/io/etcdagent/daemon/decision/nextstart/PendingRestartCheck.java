@@ -222,7 +222,6 @@ public final class PendingRestartCheck {
         String reason = e instanceof NoSuchFileException
                 ? ": no such file"
                 : e instanceof AccessDeniedException ? ": permission denied" : "";
-        return Notice.of("The agent cannot access " + e.getMessage() + reason + ".")
-                .withNext("To restart anyway", "etcd-agentctl restart");
+        return Notice.of("The agent cannot access " + e.getMessage() + reason + ".");
     }
 }

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.Redaction;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import java.nio.file.Path;
 import java.util.List;
 
@@ -15,24 +15,24 @@ import java.util.List;
  * @param files the files and directories that it concerns
  */
 public record PreflightFinding(
-        Kind kind, String message, List<NextStep> nextSteps, List<String> settings, List<Path> files) {
+        Kind kind, String message, List<Step> nextSteps, List<String> settings, List<Path> files) {
 
     public PreflightFinding {
         message = Redaction.redactUrls(message);
     }
 
-    public PreflightFinding(Kind kind, String message, List<NextStep> nextSteps) {
+    public PreflightFinding(Kind kind, String message, List<Step> nextSteps) {
         this(kind, message, nextSteps, List.of(), List.of());
     }
 
     /** Creates a finding that must be fixed manually. The remedy has no final period. */
     public PreflightFinding(Kind kind, String message, String remedy) {
-        this(kind, message, List.of(NextStep.manual(remedy)));
+        this(kind, message, List.of(Step.manual(remedy)));
     }
 
-    /** Returns the next steps as one line. It has no final period, because it may end with a command. */
+    /** Returns the manual steps as one line without a final period. It is empty if every step has a command. */
     public String remedy() {
-        return NextStep.join(nextSteps);
+        return Step.joinManual(nextSteps);
     }
 
     /** The effect of a finding on the agent, most severe first. */

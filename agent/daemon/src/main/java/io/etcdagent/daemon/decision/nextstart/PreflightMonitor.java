@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
@@ -11,6 +10,7 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -47,7 +47,7 @@ public final class PreflightMonitor implements AutoCloseable {
     private final Runnable rememberVolumes;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
-    private final ManualCommands commands;
+    private final Spelling spelling;
     private final Supplier<ClusterView> cluster;
     private final Time time;
     private final Loop loop;
@@ -71,12 +71,12 @@ public final class PreflightMonitor implements AutoCloseable {
             Runnable rememberVolumes,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
-            ManualCommands commands,
+            Spelling spelling,
             Supplier<ClusterView> cluster,
             Time time) {
         this.rememberVolumes = rememberVolumes;
         this.pendingRestart = pendingRestart;
-        this.commands = commands;
+        this.spelling = spelling;
         this.preflight = preflight;
         this.cluster = cluster;
         this.time = time;
@@ -100,7 +100,7 @@ public final class PreflightMonitor implements AutoCloseable {
         // timeout.
         latestPendingRestart = pendingRestart.get();
         latestReport = preflight.get();
-        CheckView view = toView(latestReport, cluster.get());
+        CheckView view = toView(latestReport, cluster.get(), spelling);
         preflightCheck = view;
         requests.forEach(Time.Signal::raise);
         return switch (view.state()) {
@@ -150,7 +150,7 @@ public final class PreflightMonitor implements AutoCloseable {
     public List<CheckView> latestChecks() {
         return Stream.concat(
                         Stream.ofNullable(preflightCheck),
-                        Stream.ofNullable(latestPendingRestart).map(pending -> pending.toView(commands, latestReport)))
+                        Stream.ofNullable(latestPendingRestart).map(pending -> pending.toView(spelling, latestReport)))
                 .toList();
     }
 
@@ -167,8 +167,7 @@ public final class PreflightMonitor implements AutoCloseable {
         boolean rolledBack = latestReport.has(PreflightFinding.Kind.MEMBER_ROLLED_BACK)
                 && view.quorum() != Quorum.SERVING
                 && view.status(id).isEmpty();
-        Finding down =
-                Finding.of(Symptom.DOWN, id, new Detail.Cause(DiagnosisId.ROLLED_BACK));
+        Finding down = Finding.of(Symptom.DOWN, id, new Detail.Cause(DiagnosisId.ROLLED_BACK));
         return rolledBack ? Stream.concat(Stream.of(down), critical) : critical;
     }
 
@@ -176,7 +175,7 @@ public final class PreflightMonitor implements AutoCloseable {
         return latestReport;
     }
 
-    static CheckView toView(PreflightReport report, ClusterView cluster) {
+    static CheckView toView(PreflightReport report, ClusterView cluster, Spelling spelling) {
         List<PreflightFinding> blockers = report.restartBlockers();
         // A member that serves from deleted files appears healthy, but its acknowledged writes are not durable.
         boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
@@ -197,7 +196,7 @@ public final class PreflightMonitor implements AutoCloseable {
                 null,
                 "count",
                 "etcd reloads its settings, binary and data at every start, including after a crash or a reboot.",
-                problems.isEmpty() ? null : PreflightReport.remedies(problems));
+                spelling.spell(PreflightReport.steps(problems)));
     }
 
     @Override

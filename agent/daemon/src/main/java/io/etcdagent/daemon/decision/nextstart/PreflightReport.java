@@ -4,6 +4,7 @@ import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.Step;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -57,9 +58,11 @@ public record PreflightReport(
                 .stream().map(PreflightFinding::message).collect(Collectors.joining(" "));
     }
 
-    /** Joins the remedies of the findings, without a final period. */
-    public static String remedies(List<PreflightFinding> findings) {
-        return findings.stream().map(PreflightFinding::remedy).distinct().collect(Collectors.joining(". "));
+    /** Returns the steps of all the findings. */
+    public static List<Step> steps(List<PreflightFinding> findings) {
+        return findings.stream()
+                .flatMap(finding -> finding.nextSteps().stream())
+                .toList();
     }
 
     /** Returns a copy without findings of the given kinds. */

@@ -14,7 +14,7 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.cluster.Rollback;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -51,7 +51,7 @@ public final class RollbackCheck {
                 : Optional.of(new PreflightFinding(
                         Kind.MEMBER_ROLLED_BACK,
                         "This member's data was rolled back. Without a quorum, it could help to elect a leader that lacks acknowledged writes.",
-                        List.of(NextStep.findCause())));
+                        List.of(Step.FIND_CAUSE)));
     }
 
     /**
@@ -88,7 +88,7 @@ public final class RollbackCheck {
             notes = List.of(new PreflightFinding(
                     Kind.NOT_CHECKED,
                     "Cannot compare etcd's WAL with its high-water mark: " + e.getMessage() + ".",
-                    List.of(NextStep.findCause())));
+                    List.of(Step.FIND_CAUSE)));
         }
         return switch (Rollback.judge(member, end, marks).verdict()) {
             case NO -> List.of();

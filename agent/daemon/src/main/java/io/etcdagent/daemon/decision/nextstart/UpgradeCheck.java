@@ -16,6 +16,7 @@ import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.V2Data;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -49,10 +50,6 @@ public final class UpgradeCheck {
     private static final String FORCE_SNAPSHOT =
             "make every member take a snapshot: set snapshot-count (ETCD_SNAPSHOT_COUNT) to 1, restart the members,"
                     + " revert the setting, and restart them again.";
-
-    private static final NextStep RESTART_MEMBERS = new NextStep(
-                    "To restart the members after changing their settings", "etcd-agentctl rolling-restart")
-            .optional();
 
     private final HostPreflight.NextStartReader reader;
     private final Supplier<Optional<EtcdSettings>> currentSettings;
@@ -108,7 +105,8 @@ public final class UpgradeCheck {
 
     private static GateView notChecked(String reason) {
         return GateView.fail(GateId.ALL_HOSTS_CHECKED, "Cannot complete the check: " + reason + ".")
-                .withRemedy("Retry. If the error persists, run etcd-agent --check-config on that host.");
+                .withRemedy("Retry.")
+                .withNext(List.of(NextStep.here("If the error persists", ControlAgent.CHECK_CONFIG)));
     }
 
     private static List<GateView> checkSettings(NextStart next, EtcdVersion target) {
@@ -175,7 +173,7 @@ public final class UpgradeCheck {
     }
 
     private static GateView v2Failure(String evidence, String remedy) {
-        return GateView.fail(GateId.NO_V2_DATA, evidence, RESTART_MEMBERS).withRemedy(remedy);
+        return GateView.fail(GateId.NO_V2_DATA, evidence).withRemedy(remedy);
     }
 
     private static List<GateView> checkStoredMembers(EtcdSettings settings, ClusterView cluster)
@@ -212,8 +210,7 @@ public final class UpgradeCheck {
                         GateView.fail(
                                         GateId.STORED_MEMBERS,
                                         "etcd 3.6 would use the member list in the database file, in which "
-                                                + String.join(", ", differences) + ".",
-                                        RESTART_MEMBERS)
+                                                + String.join(", ", differences) + ".")
                                 .withRemedy(
                                         "Once all members run the latest release of etcd 3.5, restart them again to repair the list."));
     }

@@ -5,12 +5,20 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.UrlHost;
 import io.etcdagent.daemon.etcd.settings.NextStart;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.EtcdctlCommand;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.List;
@@ -18,35 +26,31 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 
 /**
- * Spells the commands that repair a member or a cluster. None of them contains the consent to a loss, which the
- * operator has to type. Outside the planner, they are only for the sequel of an operation, such as the start
- * after a stop, and for redirecting a request to the command that the operator meant.
+ * The steps that repair a member or a cluster. None of them contains the consent to a loss, which the operator has to
+ * type. Outside the planner, they are only for the sequel of an operation, such as the start after a stop, and for
+ * redirecting a request to the command that the operator meant.
  */
 public final class Steps {
 
-    public static final NextStep START = new NextStep("To start the member", "etcd-agentctl start");
+    public static final Step START = Step.here("To start the member", Operate.START);
 
-    /**
-     * The way back from an unfinished restore. It has no command, because only the operator knows how the hosts are
-     * reached.
-     */
-    public static final NextStep START_ALL =
-            NextStep.manual("To go back to the old data, run 'start' with all hosts in --host");
+    /** The way back from an unfinished restore. */
+    public static final Step START_ALL = Step.at(Place.HOST_LIST, "To go back to the old data", Operate.START);
 
-    public static final NextStep AWAIT_AGENT =
-            new NextStep("Wait for the agent. To see its progress", "etcd-agentctl health");
-    public static final NextStep RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");
-    public static final NextStep RECOVER =
-            new NextStep("To replace the member (no data is deleted)", "etcd-agentctl recover");
-    public static final NextStep LEAVE = new NextStep("To retire this host", "etcd-agentctl leave").optional();
+    public static final Step AWAIT_AGENT = Step.here("Wait for the agent. To see its progress", Show.PROGRESS);
+    public static final Step RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");
+    public static final Step RECOVER = Step.here("To replace the member (no data is deleted)", Operate.RECOVER);
+    public static final Step STOP_AND_RECOVER = RECOVER.withActions(List.of(Operate.STOP, Operate.RECOVER));
+    public static final Step LEAVE =
+            Step.here("To retire this host", Operate.LEAVE).optional();
 
     /** Points to the plan, because the commands and their order depend on the state of the whole cluster. */
-    public static final NextStep SHOW_PEER_URL_UPDATE =
-            NextStep.findCause().withPurpose("If the address has changed, to see the commands that apply it");
+    public static final Step SHOW_PEER_URL_UPDATE =
+            Step.FIND_CAUSE.withPurpose("If the address has changed, to see the commands that apply it");
 
-    public static final NextStep CLEAR_ALARM = new NextStep("To clear the alarm", "etcd-agentctl alarms clear");
-    public static final NextStep ACCEPT_ROLLBACK = new NextStep(
-                    "To continue with the restored data", "etcd-agentctl accept-rollback")
+    public static final Step CLEAR_ALARM = Step.here("To clear the alarm", Operate.of(OperationKind.CLEAR_ALARM));
+    public static final Step ACCEPT_ROLLBACK = Step.here(
+                    "To continue with the restored data", Call.of(Call.Kind.ACCEPT_ROLLBACK))
             .onlyIf(Condition.LOSS_ACCEPTED);
 
     /** Matches loopback and wildcard addresses, which other hosts cannot use. */
@@ -56,43 +60,58 @@ public final class Steps {
     private Steps() {}
 
     /** Returns the step that joins a host through one of the given voters. The list may be empty. */
-    public static NextStep join(List<Member> voters) {
-        String endpoint = voters.stream()
-                .flatMap(voter -> voter.clientUrls().stream())
-                .filter(url -> UrlHost.port(url) >= 0
-                        && !LOOPBACK_OR_WILDCARD.matcher(UrlHost.of(url)).matches())
-                .findFirst()
-                .map(url -> ShellWords.quote(url.toString()))
-                .orElse("ENDPOINT");
-        return new NextStep(
-                "To join " + (voters.isEmpty() ? "a" : "the") + " cluster", "etcd-agentctl join " + endpoint);
+    public static Step join(List<Member> voters) {
+        return Step.here("To join " + (voters.isEmpty() ? "a" : "the") + " cluster", new Operate(joinRequest(voters)));
     }
 
     /** Returns the step that joins a host through an endpoint at which this agent has reached the cluster. */
-    public static NextStep join(URI endpoint) {
-        return new NextStep("To join the cluster", "etcd-agentctl join " + ShellWords.quote(endpoint.toString()));
+    public static Step join(URI endpoint) {
+        return Step.here(
+                "To join the cluster",
+                new Operate(OperationRequest.of(OperationKind.JOIN).withEndpoint(endpoint.toString())));
+    }
+
+    /** Returns a join through one of the voters. Its endpoint is a placeholder if other hosts can reach none. */
+    public static OperationRequest joinRequest(List<Member> voters) {
+        return OperationRequest.of(OperationKind.JOIN)
+                .withEndpoint(voters.stream()
+                        .flatMap(voter -> voter.clientUrls().stream())
+                        .filter(url -> UrlHost.port(url) >= 0
+                                && !LOOPBACK_OR_WILDCARD
+                                        .matcher(UrlHost.of(url))
+                                        .matches())
+                        .findFirst()
+                        .map(URI::toString)
+                        .orElse("ENDPOINT"));
     }
 
     /** Returns the step that joins a host in place of a member whose host is lost. */
-    public static NextStep replace(ClusterView cluster, Member member) {
-        return new NextStep(
+    public static Step replace(ClusterView cluster, Member member) {
+        return Step.here(
                         "To replace " + NextStep.sanitizeName(member.hostName()) + " if its host is permanently lost",
-                        join(cluster.servingVoters()).command() + " --replace "
-                                + member.id().hex())
+                        joinInPlaceOf(member, cluster))
                 .onlyIf(Condition.HOST_LOST);
     }
 
-    /** Returns the step that removes a member that does not respond. */
-    public static NextStep remove(String purpose, MemberId member) {
-        return new NextStep(purpose, "etcd-agentctl remove " + member.hex());
+    public static Operate joinInPlaceOf(Member member, ClusterView cluster) {
+        return new Operate(
+                joinRequest(cluster.servingVoters()).withMember(member.id().hex()));
     }
 
-    /** Returns the step that rebuilds the cluster from a backup, or else from the member's own data. */
-    public static NextStep rebuild(String purpose, Optional<Path> backup) {
-        return new NextStep(
+    /** Returns the step that removes a member that does not respond. */
+    public static Step remove(String purpose, MemberId member) {
+        return Step.here(
+                purpose, new Operate(OperationRequest.of(OperationKind.REMOVE).withMember(member.hex())));
+    }
+
+    /** Returns the dry run of a rebuild from a backup, or else from a member's data. No step is the rebuild itself. */
+    public static Step previewRebuild(Place place, String purpose, Optional<Path> backup) {
+        return Step.at(
+                place,
                 purpose,
-                backup.map(file -> "etcd-agentctl restore " + ShellWords.quote(file))
-                        .orElse("etcd-agentctl rebuild"));
+                new Operate(OperationRequest.of(OperationKind.REBUILD)
+                        .withBackup(backup.map(Path::toString).orElse(null))
+                        .withDryRun(true)));
     }
 
     /**
@@ -101,35 +120,24 @@ public final class Steps {
      *
      * @param serving whether the member serves, so that the kubelet needs no help to apply a manifest
      */
-    public static NextStep restoreManifest(NextStart.Pod pod, String host, boolean serving) {
+    public static Step restoreManifest(NextStart.Pod pod, String host, boolean serving) {
         String purpose = "To put back the manifest with which the member last worked";
         String files = ShellWords.quote(pod.lastGood()) + " " + pod.manifest();
-        String copy = String.join(
+        Shell onHost = KubeadmSpelling.requireHost(host);
+        Shell copy = new Shell(String.join(
                 " && ",
-                requireHost(host),
                 "! cmp -s " + files,
                 "cp --backup=numbered " + pod.manifest() + " /etc/kubernetes/etcd.yaml.failed",
-                "cp " + files);
+                "cp " + files));
         return serving
-                ? new NextStep(purpose, copy)
-                : new NextStep(
-                        purpose + ", and restart the kubelet and the API server",
-                        copy + " && { " + ManualCommands.STATIC_POD.start() + "; }");
-    }
-
-    /** Returns a shell command that fails on any other host. It precedes the commands that no gate protects. */
-    public static String requireHost(String host) {
-        return "[ $(uname -n) = " + ShellWords.quote(host) + " ]";
-    }
-
-    /** Returns the step with the option that only shows what it would do, and what it would cost. */
-    public static NextStep dryRun(NextStep step) {
-        return new NextStep(step.purpose(), step.command() + " --dry-run", step.target(), step.condition());
+                ? Step.here(purpose, onHost, copy)
+                : Step.here(purpose + ", and restart the kubelet and the API server", onHost, copy, Control.START);
     }
 
     /** Returns an etcdctl command with the endpoints and TLS files that it needs on the assessed host. */
-    public static NextStep etcdctl(String purpose, Assessment state, String arguments) {
-        return new NextStep(
-                purpose, EtcdctlCommand.of(state.target(), state.host().config()) + " " + arguments);
+    public static Step etcdctl(String purpose, Assessment state, String... arguments) {
+        return Step.here(
+                purpose,
+                EtcdctlCommand.of(state.target(), state.host().config()).with(arguments));
     }
 }

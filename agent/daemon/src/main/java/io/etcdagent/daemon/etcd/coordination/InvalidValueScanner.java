@@ -4,9 +4,12 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Etcdctl;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,7 +18,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -52,14 +55,14 @@ public final class InvalidValueScanner {
      */
     private record Finding(Section section, Optional<String> name, String reason, boolean possiblyNewer) {
 
-        private String removalCommand(String etcdctl, List<String> keptKeys) {
+        private Etcdctl removalCommand(Etcdctl etcdctl, List<String> keptKeys) {
             if (name.isEmpty()) {
                 return keptKeys.isEmpty()
-                        ? etcdctl + " del --prefix " + ShellWords.quote(section.key())
+                        ? etcdctl.with("del", "--prefix", section.key())
                         : transaction(etcdctl, deleteAllExcept(keptKeys));
             }
             if (!name.get().contains("\\")) {
-                return etcdctl + " del " + ShellWords.quote(section.key() + name.get());
+                return etcdctl.with("del", section.key() + name.get());
             }
             return transaction(etcdctl, List.of("del \"" + KeyValue.escape(section.key()) + name.get() + "\""));
         }
@@ -79,16 +82,18 @@ public final class InvalidValueScanner {
         }
 
         /** Builds an {@code etcdctl txn} command. Unlike command-line arguments, its input can encode a NUL byte. */
-        private static String transaction(String etcdctl, List<String> requests) {
-            return requests.stream()
-                    .map(ShellWords::quote)
-                    .collect(Collectors.joining(" ", "printf '%s\\n' '' ", " '' '' | " + etcdctl + " txn"));
+        private static Etcdctl transaction(Etcdctl etcdctl, List<String> requests) {
+            // An empty line ends each of the three parts: the comparisons, and the requests for success and failure.
+            return etcdctl.with("txn")
+                    .withInput(Stream.of(List.of(""), requests, List.of("", ""))
+                            .flatMap(List::stream)
+                            .toList());
         }
     }
 
     /** The first step to suggest for a value that a newer agent may have written. */
     public static final NextStep COMPARE_VERSIONS =
-            new NextStep("Upgrade this agent if another one is newer. To list their versions", "etcd-agentctl members");
+            NextStep.here("Upgrade this agent if another one is newer. To list their versions", Show.MEMBERS);
 
     private static final Logger log = LoggerFactory.getLogger(InvalidValueScanner.class);
 
@@ -121,34 +126,35 @@ public final class InvalidValueScanner {
      * @param etcdctl the etcdctl command, with the settings that it needs to reach the cluster
      * @param essentialKeys the keys to keep when a prefix is too large to be read and must be cleared
      */
-    public List<Notice> describe(String etcdctl, Set<String> essentialKeys) {
+    public List<Notice> describe(Etcdctl etcdctl, Set<String> essentialKeys, Spelling spelling) {
         return findings.values().stream()
                 .flatMap(List::stream)
                 .map(finding -> {
                     Notice notice = Notice.of(finding.reason() + ".");
                     return (finding.possiblyNewer() ? notice.withNext(COMPARE_VERSIONS) : notice)
-                            .withNext(removalStep(finding, etcdctl, essentialKeys));
+                            .withNext(spelling.spell(removalStep(finding, etcdctl, essentialKeys)));
                 })
                 .toList();
     }
 
-    private NextStep removalStep(Finding finding, String etcdctl, Set<String> essentialKeys) {
+    private Step removalStep(Finding finding, Etcdctl etcdctl, Set<String> essentialKeys) {
         List<String> keptKeys = essentialKeys.stream()
                 .filter(key -> key.startsWith(finding.section().key()))
                 .sorted()
                 .toList();
-        String command = finding.removalCommand(etcdctl, keptKeys);
+        Etcdctl command = finding.removalCommand(etcdctl, keptKeys);
         if (finding.section().key().equals(keys.disruption())) {
-            return new NextStep("If no member is down for maintenance, remove the invalid disruption record", command)
+            return Step.here("If no member is down for maintenance, remove the invalid disruption record", command)
                     .optional();
         }
         if (finding.possiblyNewer()) {
-            return new NextStep("If no agent is newer than this one, remove the invalid key", command).optional();
+            return Step.here("If no agent is newer than this one, remove the invalid key", command)
+                    .optional();
         }
         if (finding.name().isPresent()) {
-            return new NextStep("To remove the invalid key", command);
+            return Step.here("To remove the invalid key", command);
         }
-        return new NextStep(
+        return Step.here(
                 keptKeys.isEmpty() ? "To remove all keys under the prefix" : "To remove the keys that no agent needs",
                 command);
     }
@@ -163,7 +169,10 @@ public final class InvalidValueScanner {
                 List<Finding> current = check(section);
                 List<Finding> previous = findings.put(section.key(), current);
                 if (!current.isEmpty() && (previous == null || previous.isEmpty())) {
-                    log.warn("{}. See: etcd-agentctl health", current.get(0).reason());
+                    log.warn(
+                            "{}. {}",
+                            current.get(0).reason(),
+                            NextStep.here("See", Show.CAUSE).text());
                 }
             } catch (EtcdException e) {
                 changedSections.add(section.key());

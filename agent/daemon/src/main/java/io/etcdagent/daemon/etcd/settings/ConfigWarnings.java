@@ -83,7 +83,7 @@ public final class ConfigWarnings {
         if (!changes.isEmpty()) {
             problems.add(ConfigProblem.warning(
                     unit + " will have different settings after its next start: " + String.join(", ", changes),
-                    "If that is intended, run: etcd-agentctl restart && systemctl restart etcd-agent"));
+                    "If that is intended, restart the member, and then the agent"));
         }
         return problems;
     }
@@ -136,7 +136,7 @@ public final class ConfigWarnings {
                                     + " ("
                                     + advertisedUrls.source()
                                     + "), which other hosts cannot reach. Their agents will report this member as unreachable and refuse restarts",
-                            "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to a reachable address, then run: etcd-agentctl restart"));
+                            "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to a reachable address, then restart the member"));
         }
         return problems;
     }

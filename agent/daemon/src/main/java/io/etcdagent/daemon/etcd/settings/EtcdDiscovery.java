@@ -5,9 +5,9 @@ import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.SettingsFiles.Gap;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.SystemdException;
@@ -73,7 +73,7 @@ public final class EtcdDiscovery {
     }
 
     private PodDiscovery pod(Deployment deployment) {
-        return new PodDiscovery(ManualCommands.MANIFEST, deployment.stateDirectory(), proc);
+        return new PodDiscovery(KubeadmSpelling.MANIFEST, deployment.stateDirectory(), proc);
     }
 
     private DiscoveryResult discover(UnitName unit, Deployment deployment) {
@@ -275,9 +275,11 @@ public final class EtcdDiscovery {
         String prefix = "Cannot read the settings of " + owner + " from " + file + ": ";
         if (e instanceof AccessDeniedException) {
             ReadAccess.Denial denial = ReadAccess.explainDenial(file);
-            return ConfigProblem.blocking(prefix + denial.reason(), denial.remedy()).about(file);
+            return ConfigProblem.blocking(prefix + denial.reason(), denial.remedy())
+                    .about(file);
         }
-        return ConfigProblem.blocking(prefix + (e instanceof NoSuchFileException ? "no such file" : e.getMessage())).about(file);
+        return ConfigProblem.blocking(prefix + (e instanceof NoSuchFileException ? "no such file" : e.getMessage()))
+                .about(file);
     }
 
     /** Returns the command and environment of the running process if it is visible. */

@@ -230,8 +230,8 @@ public final class EtcdSettings {
     }
 
     /**
-     * Returns the settings that etcd's error is about, by flag name: those that it names, or else those whose path or URL
-     * it contains.
+     * Returns the settings that etcd's error is about, by flag name: those that it names, or else those whose path or
+     * URL it contains.
      */
     public List<String> findMentioned(String error) {
         List<String> set = names().stream().filter(this::isSet).sorted().toList();

@@ -291,7 +291,7 @@ public record LocalMember(
                 : Optional.of(
                         "The local member is configured as " + name.value() + " (" + name.source() + "), but "
                                 + respondingMember.label()
-                                + " responds at its endpoint. Either the endpoint is wrong, or etcd was not restarted after a rename. Run: etcd-agent --check-config");
+                                + " responds at its endpoint. Either the endpoint is wrong, or etcd was not restarted after a rename.");
     }
 
     /** Returns the TLS files for connections to peers, or empty unless a CA, a certificate and a key are set. */

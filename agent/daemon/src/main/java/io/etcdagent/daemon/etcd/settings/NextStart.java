@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import java.io.IOException;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
@@ -97,10 +96,6 @@ public record NextStart(
                 .filter(Files::exists)
                 .findFirst()
                 .orElse(fileSystem.getPath(command.program()));
-    }
-
-    public ManualCommands commands() {
-        return sources.pod().isPresent() ? ManualCommands.STATIC_POD : ManualCommands.systemd(unit);
     }
 
     /** Returns the scripts on the command line of a wrapper. */

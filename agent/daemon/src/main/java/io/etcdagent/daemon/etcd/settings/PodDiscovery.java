@@ -4,8 +4,9 @@ import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
 import io.etcdagent.daemon.etcd.settings.PodManifest.UnusualManifestException;
 import io.etcdagent.daemon.host.kubelet.EtcdProcesses;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.spelling.Runbook;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -19,11 +20,11 @@ import java.util.stream.Stream;
  */
 final class PodDiscovery {
 
-    private static final String NAME = ManualCommands.STATIC_POD.unit();
+    private static final String NAME = StaticPod.NAME;
 
     private static final String MANUAL_SETTINGS =
             "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CACERT, ETCD_AGENT_CERT and ETCD_AGENT_KEY in /etc/default/etcd-agent, and restart etcd-agent. See "
-                    + ManualCommands.KUBEADM_GUIDE;
+                    + Runbook.KUBEADM;
 
     private final Path file;
     private final Path lastGood;
@@ -77,7 +78,9 @@ final class PodDiscovery {
                     Optional.of("root"),
                     reading.failure().stream()
                             .map(e -> ConfigProblem.warning(
-                                    describe(e), "The agent uses the settings with which the member last worked").about(file))
+                                            describe(e),
+                                            "The agent uses the settings with which the member last worked")
+                                    .about(file))
                             .toList());
         } catch (IOException e) {
             return DiscoveryResult.unknown(List.of(ConfigProblem.warning(describe(e), MANUAL_SETTINGS)));
@@ -103,8 +106,10 @@ final class PodDiscovery {
                 .filter(e -> !(e instanceof NoSuchFileException || e instanceof UnusualManifestException))
                 .map(e -> ConfigProblem.blocking(describe(e)).about(file));
         Stream<ConfigProblem> hiddenPaths = manifest.findPathsOutsideVolumes().stream()
-                .map(path -> ConfigProblem.blocking(path.value() + " (" + path.source()
-                        + ") is in none of the pod's hostPath volumes, so etcd does not use that path of the host").about(path.value()));
+                .map(path -> ConfigProblem.blocking(
+                                path.value() + " (" + path.source()
+                                        + ") is in none of the pod's hostPath volumes, so etcd does not use that path of the host")
+                        .about(path.value()));
         return toNextStart(
                 manifest,
                 new NextStart.Pod(

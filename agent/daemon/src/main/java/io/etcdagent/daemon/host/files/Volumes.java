@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.host.files;
 
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -18,6 +18,9 @@ import org.slf4j.LoggerFactory;
  * configured. Only one thread may write the file.
  */
 public final class Volumes {
+
+    /** The purpose of a step with {@link #forget}. */
+    public static final String FORGET = "Only if that volume is no longer to be used";
 
     private static final Logger log = LoggerFactory.getLogger(Volumes.class);
 
@@ -80,8 +83,7 @@ public final class Volumes {
     }
 
     /** Returns the step with which the operator gives up a missing volume. */
-    public NextStep forgetStep() {
-        return new NextStep("Only if that volume is no longer to be used", "rm " + ShellWords.quote(file.path()))
-                .optional();
+    public Shell forget() {
+        return new Shell("rm " + ShellWords.quote(file.path()));
     }
 }

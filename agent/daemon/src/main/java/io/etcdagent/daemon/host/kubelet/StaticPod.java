@@ -2,13 +2,13 @@ package io.etcdagent.daemon.host.kubelet;
 
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.systemd.Journalctl.Entry;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -27,6 +27,9 @@ import java.util.Optional;
  */
 public final class StaticPod implements EtcdUnit, RescueTimer {
 
+    /** What messages call the pod, in place of the name of a unit. */
+    public static final String NAME = "etcd";
+
     /** The sub-state of an inactive pod whose manifest is not in its directory. */
     public static final String NO_MANIFEST = "no-manifest";
 
@@ -39,6 +42,7 @@ public final class StaticPod implements EtcdUnit, RescueTimer {
     private final Path manifest;
     private final Path logs;
     private final EtcdProcesses processes;
+    private final Spelling spelling;
     private final Time time;
 
     /**
@@ -46,7 +50,8 @@ public final class StaticPod implements EtcdUnit, RescueTimer {
      *
      * @param logs the logs of all pods, normally {@code /var/log/pods}
      */
-    public StaticPod(Path manifest, Path logs, EtcdProcesses processes, Time time) {
+    public StaticPod(Path manifest, Path logs, EtcdProcesses processes, Spelling spelling, Time time) {
+        this.spelling = spelling;
         this.manifest = manifest;
         this.logs = logs;
         this.processes = processes;
@@ -55,12 +60,12 @@ public final class StaticPod implements EtcdUnit, RescueTimer {
 
     @Override
     public String name() {
-        return manualCommands().unit();
+        return NAME;
     }
 
     @Override
-    public ManualCommands manualCommands() {
-        return ManualCommands.STATIC_POD;
+    public Spelling spelling() {
+        return spelling;
     }
 
     /** {@inheritDoc} Only the container runtime knows how etcd has exited, so a failed pod has no result. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.systemd.Journalctl;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -12,7 +13,7 @@ public interface EtcdUnit {
     String name();
 
     /** Returns the commands that an operator can use to manage the unit without the agent. */
-    ManualCommands manualCommands();
+    Spelling spelling();
 
     /** Returns the current state of the unit. */
     UnitState state() throws UnitException;

@@ -223,9 +223,7 @@ public final class SystemdHooks implements Hooks {
             try {
                 switch (state) {
                     case IDLE -> {}
-                    case RUNNING ->
-                        throw new UnitException(unit + " is still running. Check it with 'systemctl status " + unit
-                                + "', or stop it with 'systemctl stop " + unit + "'");
+                    case RUNNING -> throw new UnitException(unit + " is still running. Wait for that unit, or stop it");
                     // This also kills any leftover processes.
                     case SUCCEEDED -> systemctl.stop(unit, STOP_TIMEOUT);
                     case FAILED -> systemctl.resetFailed(unit);

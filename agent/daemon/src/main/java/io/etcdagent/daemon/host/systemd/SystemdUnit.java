@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.WireEnum;
 import io.etcdagent.systemd.Journalctl;
@@ -96,8 +98,8 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     @Override
-    public ManualCommands manualCommands() {
-        return ManualCommands.systemd(unit.value());
+    public Spelling spelling() {
+        return new UnitSpelling(unit.value());
     }
 
     @Override

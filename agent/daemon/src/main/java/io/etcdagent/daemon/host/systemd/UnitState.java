@@ -78,9 +78,9 @@ public record UnitState(
     public Optional<String> describeRestarts() {
         if (isAutoRestarting() || (restarts > 0 && !isActive())) {
             String lastExit = (isKilledBySignal() ? "signal " : "status ") + exitStatus;
-            return Optional.of(
-                    "etcd is in a restart loop (restarts: " + restarts + ", last exit: " + lastExit + ", result: "
-                            + result.wireName() + ")" + (exitStatus == 0 ? ", which may mean that the member was removed" : ""));
+            return Optional.of("etcd is in a restart loop (restarts: " + restarts + ", last exit: " + lastExit
+                    + ", result: " + result.wireName() + ")"
+                    + (exitStatus == 0 ? ", which may mean that the member was removed" : ""));
         }
         if (restarts > 0) {
             return Optional.of("etcd was restarted automatically (restarts: " + restarts + ")");

@@ -153,8 +153,7 @@ public final class ClusterAccess {
                 .flatMap(MemberObservation::endpoint)
                 .map(connections::get)
                 .orElseThrow(() -> new EtcdException(
-                        EtcdException.Kind.NOT_FOUND,
-                        "No reachable member has the name or ID '" + nameOrId + "'. See: etcd-agentctl members"));
+                        EtcdException.Kind.NOT_FOUND, "No reachable member has the name or ID '" + nameOrId + "'"));
     }
 
     private Optional<ClusterId> clusterId() {

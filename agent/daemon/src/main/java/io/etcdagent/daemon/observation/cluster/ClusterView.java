@@ -894,10 +894,12 @@ public record ClusterView(
                                             Symptom.of(failure),
                                             localId.orElse(MemberId.NONE),
                                             List.of(observation.member().id()),
-                                            new Detail.Port(observation
-                                                    .endpoint()
-                                                    .map(UrlHost::port)
-                                                    .orElse(0), /* client= */ true))
+                                            new Detail.Port(
+                                                    observation
+                                                            .endpoint()
+                                                            .map(UrlHost::port)
+                                                            .orElse(0),
+                                                    /* client= */ true))
                                     .from(Finding.Source.CLIENT))));
             return Stream.concat(clientFailures.stream(), findings.stream())
                     .sorted(Comparator.comparing(Finding::symptom))

@@ -227,7 +227,9 @@ public record Finding(
             case "rejection" ->
                 (detail instanceof Detail.Rejections rejections ? rejections.reason() : Rejection.OTHER).describe();
             case "requests" ->
-                detail instanceof Detail.FailedRequests failed ? failed.failure().describe() : "requests a minute";
+                detail instanceof Detail.FailedRequests failed
+                        ? failed.failure().describe()
+                        : "requests a minute";
             default -> throw new IllegalArgumentException(placeholder);
         };
     }

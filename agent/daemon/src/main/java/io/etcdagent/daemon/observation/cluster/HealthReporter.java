@@ -415,14 +415,12 @@ public final class HealthReporter {
         if (versions.size() > 1 && !additional.upgrading()) {
             reasons.add(Reason.problem(
                     ReasonKind.VERSION,
-                    "Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
-                            + " To bring all members to one version, see: etcd-agentctl upgrade --help"));
+                    "Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)));
         }
         if (view.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
             reasons.add(Reason.problem(
                     ReasonKind.VERSION,
-                    "A downgrade is enabled, which keeps the cluster version at the previous minor version."
-                            + " Unless the members are being downgraded, run: etcdctl downgrade cancel"));
+                    "A downgrade is enabled, which keeps the cluster version at the previous minor version."));
         }
     }
 
@@ -564,8 +562,7 @@ public final class HealthReporter {
         String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("");
 
-        return Optional.of(unit.describe(node.unitName()) + restarts + ". See: "
-                + node.manualCommands().log());
+        return Optional.of(unit.describe(node.unitName()) + restarts + ".");
     }
 
     private static List<Reason> localMemberProblems(ClusterView view, AdditionalReasons additional) {

@@ -235,7 +235,7 @@ public final class MemberCache {
         if (claimedId != null) {
             log.warn(
                     "The local member ID changed from {} to {}: the member was replaced, or the endpoint belongs to another"
-                            + " member. Compare etcd-agentctl members with etcd-agent --check-config",
+                            + " member",
                     claimedId.hex(),
                     id.hex());
         }

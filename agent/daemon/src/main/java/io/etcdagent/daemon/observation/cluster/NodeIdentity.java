@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import io.etcdagent.daemon.host.systemd.ManualCommands;
+import io.etcdagent.daemon.spelling.Spelling;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -11,8 +11,7 @@ import java.nio.file.Path;
  *
  * @param unitKind {@code systemd}, {@code none}, or {@code child-process} in tests
  */
-public record NodeIdentity(
-        String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {
+public record NodeIdentity(String host, String agentVersion, String unitName, String unitKind, Spelling spelling) {
 
     /** Reads the host name from the kernel, because a DNS lookup can hang. */
     public static String readHostName() {

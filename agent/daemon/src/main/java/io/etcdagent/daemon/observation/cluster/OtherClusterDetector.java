@@ -347,7 +347,7 @@ public final class OtherClusterDetector implements AutoCloseable {
                         null,
                         "count",
                         "With two live clusters, writes to the one that is eventually discarded are lost.",
-                        null));
+                        List.of()));
     }
 
     @Override

@@ -104,16 +104,13 @@ public final class OwnAddresses {
                 .toList();
         if (urls.isEmpty()) {
             return Optional.of(finding(
-                            Symptom.CLIENT_URL_LOOPBACK,
-                            local,
-                            local.clientUrls().get(0)));
+                    Symptom.CLIENT_URL_LOOPBACK, local, local.clientUrls().get(0)));
         }
         return urls.stream()
                         .allMatch(url -> UrlHost.port(url) >= 0
                                 && !config.listensOn("listen-client-urls", url)
                                 && fails(url, local, view))
-                ? Optional.of(
-                        finding(Symptom.CLIENT_URL_MISMATCH, local, urls.get(0)))
+                ? Optional.of(finding(Symptom.CLIENT_URL_MISMATCH, local, urls.get(0)))
                 : Optional.empty();
     }
 
@@ -144,6 +141,10 @@ public final class OwnAddresses {
     }
 
     private static Finding finding(Symptom symptom, Member local, URI url) {
-        return Finding.of(symptom, local.id(), List.of(local.id()), new Detail.Port(Math.max(0, UrlHost.port(url)), /* client= */ symptom != Symptom.PEER_URL_MISMATCH));
+        return Finding.of(
+                symptom,
+                local.id(),
+                List.of(local.id()),
+                new Detail.Port(Math.max(0, UrlHost.port(url)), /* client= */ symptom != Symptom.PEER_URL_MISMATCH));
     }
 }

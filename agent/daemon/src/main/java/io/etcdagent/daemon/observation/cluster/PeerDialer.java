@@ -115,11 +115,16 @@ public final class PeerDialer {
             // handshake.
             EtcdHttp.ProbeResponse response = client().http().probe(url, "/raft/probing", padding, TIMEOUT);
             if (response.status() == 400 || response.status() == 404) {
-                return Optional.of(Finding.of(Symptom.NOT_A_PEER_PORT, local, List.of(peer), new Detail.Port(UrlHost.port(url), /* client= */ false)));
+                return Optional.of(Finding.of(
+                        Symptom.NOT_A_PEER_PORT,
+                        local,
+                        List.of(peer),
+                        new Detail.Port(UrlHost.port(url), /* client= */ false)));
             }
             long roundTripMillis = response.roundTrip().toMillis();
             if (roundTripMillis > maxRoundTripMillis() && !peer.equals(local)) {
-                return Optional.of(Finding.of(Symptom.SLOW_NETWORK, local, List.of(peer), new Detail.Millis(roundTripMillis)));
+                return Optional.of(
+                        Finding.of(Symptom.SLOW_NETWORK, local, List.of(peer), new Detail.Millis(roundTripMillis)));
             }
             return Optional.of(clockSkew(response, before, time.now()))
                     .filter(skew -> skew.compareTo(MAX_CLOCK_SKEW) > 0)
@@ -129,7 +134,9 @@ public final class PeerDialer {
                             List.of(peer),
                             new Detail.Seconds(skew.plusMillis(500).toSeconds())));
         } catch (EtcdHttp.ProbeException e) {
-            return classify(e, url).map(symptom -> Finding.of(symptom, local, List.of(peer), new Detail.Port(UrlHost.port(url), /* client= */ false)));
+            return classify(e, url)
+                    .map(symptom -> Finding.of(
+                            symptom, local, List.of(peer), new Detail.Port(UrlHost.port(url), /* client= */ false)));
         }
     }
 

@@ -151,7 +151,10 @@ public final class RecentEvents {
             boolean ongoing = history.size() >= MIN_EVENTS.getOrDefault(last.symptom(), 0)
                     && now - last.nanos() <= QUIET_PERIOD.toNanos();
             if (last.symptom() == Symptom.CRASHING) {
-                findings.add(Finding.of(ongoing ? Symptom.CRASHING : Symptom.CRASHED, last.member(), new Detail.Exits(history.size(), lastResult)));
+                findings.add(Finding.of(
+                        ongoing ? Symptom.CRASHING : Symptom.CRASHED,
+                        last.member(),
+                        new Detail.Exits(history.size(), lastResult)));
             } else if (ongoing) {
                 findings.add(Finding.of(last.symptom(), last.member(), new Detail.Count(history.size())));
             }

@@ -8,16 +8,29 @@ import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.client.CertificateInfo;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.UncompactedPeriod;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.ReadDatabase;
+import io.etcdagent.protocol.Action.SearchLog;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -44,11 +57,10 @@ public record HealthChecks(
         Optional<NodeMeasurements> latest,
         Duration age,
         Instant now,
-        ManualCommands commands) {
+        Spelling spelling) {
 
     /** etcd reloads certificates and keys on every handshake, but CA files only at startup (etcd issue 11555). */
-    public static final String CA_ROTATION_GUIDE =
-            "To replace a CA, see " + ManualCommands.RUNBOOK + "#renew-certificates-and-rotate-the-ca";
+    public static final String CA_ROTATION_GUIDE = "To replace a CA, see " + Runbook.CERTIFICATES;
 
     /** Three times the measurement interval. */
     private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);
@@ -103,14 +115,6 @@ public record HealthChecks(
                 .toList();
     }
 
-    /** Returns the message and remedy of each critical check. */
-    public static List<String> imminentFailures(List<CheckView> checks) {
-        return checks.stream()
-                .filter(check -> check.state() == CheckState.CRITICAL)
-                .map(check -> check.message() + " " + check.remedy())
-                .toList();
-    }
-
     private CheckView view(Check check) {
         try {
             return switch (check) {
@@ -126,12 +130,12 @@ public record HealthChecks(
                 case OPEN_FILES -> openFiles();
             };
         } catch (NoResultException e) {
-            return view(check, CheckState.UNKNOWN, "No result: " + e.getMessage() + ".", null, null);
+            return view(check, CheckState.UNKNOWN, "No result: " + e.getMessage() + ".", null);
         }
     }
 
     /** Builds a result that is critical if {@code critical} is set, or else a warning if the threshold is violated. */
-    private CheckView evaluate(Check check, double value, boolean critical, String message, String remedy) {
+    private CheckView evaluate(Check check, double value, boolean critical, String message, Step... remedy) {
         return view(check, state(check.isViolated(value, threshold(check)), critical), message, value, remedy);
     }
 
@@ -141,11 +145,10 @@ public record HealthChecks(
 
     /** Returns a passing result without a value. */
     private CheckView ok(Check check, String message) {
-        return view(check, CheckState.OK, message, null, null);
+        return view(check, CheckState.OK, message, null);
     }
 
-    private CheckView view(
-            Check check, CheckState state, String message, @Nullable Double value, @Nullable String remedy) {
+    private CheckView view(Check check, CheckState state, String message, @Nullable Double value, Step... remedy) {
         return new CheckView(
                 check.id(),
                 state,
@@ -154,7 +157,9 @@ public record HealthChecks(
                 thresholds.get(check),
                 check.unit(),
                 check.rationale(),
-                state == CheckState.WARNING || state == CheckState.CRITICAL ? remedy : null);
+                state == CheckState.WARNING || state == CheckState.CRITICAL
+                        ? spelling.spell(List.of(remedy))
+                        : List.of());
     }
 
     private double threshold(Check check) {
@@ -179,9 +184,10 @@ public record HealthChecks(
                 FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " is free on "
                         + disk.directory() + " (" + formatPercent(disk.freePercent()) + ", threshold "
                         + formatPercent(threshold(Check.DISK_FREE)) + ").",
-                "Check the disk usage with 'df -h " + ShellWords.quote(disk.directory()) + "; du -xh --max-depth=2 "
-                        + ShellWords.quote(disk.directory())
-                        + " | sort -h'. Enlarge the file system or delete unrelated files. Never delete anything in member/");
+                Step.manual("Enlarge the file system or delete unrelated files. Never delete anything in member/"),
+                Step.here(
+                        "To check the disk usage",
+                        new Shell("du -xh --max-depth=2 " + ShellWords.quote(disk.directory()) + " | sort -h")));
     }
 
     /** Checks the database size against the quota. etcd counts the whole file, including free pages. */
@@ -204,11 +210,10 @@ public record HealthChecks(
                 .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
         double usedPercent = 100.0 * size / quota.getAsLong();
         // Inspect the file rather than the live keys, because old revisions often take up most of the space.
-        String prefixesCommand = node.disks().stream()
-                .findFirst()
-                .map(disk -> "etcd-agentctl db prefixes --file "
-                        + ShellWords.quote(MemberFiles.databaseFile(disk.directory())))
-                .orElse("etcd-agentctl prefixes");
+        Action showPrefixes = node.disks().isEmpty()
+                ? Show.PREFIXES
+                : new ReadDatabase(
+                        "prefixes", MemberFiles.databaseFile(node.disks().get(0).directory()));
         Optional<Duration> timeLeft = timeUntilQuota(node);
         boolean warning = Check.QUOTA_USAGE.isViolated(usedPercent, threshold(Check.QUOTA_USAGE))
                 || timeLeft.filter(time -> time.compareTo(MIN_TIME_UNTIL_QUOTA) < 0)
@@ -220,9 +225,9 @@ public record HealthChecks(
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
                         + ")." + describeEstimate(timeLeft),
                 usedPercent,
-                "Find the largest keys: " + prefixesCommand
-                        + ". Compact old revisions (etcdctl compact REVISION), then reclaim the space with"
-                        + " 'etcd-agentctl defragment --cluster'. Alternatively, increase --quota-backend-bytes on all members");
+                Step.manual("Delete keys and compact old revisions, or increase --quota-backend-bytes on all members"),
+                Step.here("To find the largest keys", showPrefixes),
+                Step.here("To reclaim the space after a compaction", StartRollout.of(RolloutKind.DEFRAGMENT)));
     }
 
     private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
@@ -265,10 +270,10 @@ public record HealthChecks(
                                 + describeEstimate(timeUntilQuota(node))
                         : compacted + ".",
                 seconds,
-                "Unless clients need older revisions, set auto-compaction-mode to periodic and"
+                Step.manual("Unless clients need older revisions, set auto-compaction-mode to periodic and"
                         + " auto-compaction-retention to 1h on all members (in etcd's config file if it has one, otherwise as"
-                        + " flags or ETCD_* variables)"
-                        + (commands.isStaticPod() ? ", one at a time" : ", then run: etcd-agentctl rolling-restart"));
+                        + " flags or ETCD_* variables)"),
+                Step.here("To apply that to one member at a time", StartRollout.of(RolloutKind.RESTART)));
     }
 
     private CheckView fragmentation() {
@@ -290,7 +295,7 @@ public record HealthChecks(
                         + FileSize.format(status.dbSize() - status.dbSizeInUse()) + " of "
                         + FileSize.format(status.dbSize())
                         + " is unused (threshold " + formatPercent(threshold(Check.FRAGMENTATION)) + ").",
-                "Defragment the members one at a time: etcd-agentctl defragment --cluster");
+                Step.here("Defragment the members one at a time", StartRollout.of(RolloutKind.DEFRAGMENT)));
     }
 
     private static double fragmentationPercent(MemberStatus status) {
@@ -314,8 +319,10 @@ public record HealthChecks(
                 p99,
                 false,
                 operation + " p99 is " + formatDuration(p99) + " (threshold " + formatDuration(threshold(check)) + ").",
-                "Check for competing I/O: iostat -x 5 3; pidstat -d 5 3. Move etcd's data to a dedicated disk, or raise its"
-                        + " I/O priority: ionice -c2 -n0 -p $(pgrep -x etcd)");
+                Step.here("Check for competing I/O", new Shell("iostat -x 5 3; pidstat -d 5 3")),
+                Step.here(
+                        "Move etcd's data to a dedicated disk, or raise its I/O priority",
+                        new Shell("ionice -c2 -n0 -p $(pgrep -x etcd)")));
     }
 
     private CheckView leaderChanges() throws NoResultException {
@@ -329,8 +336,9 @@ public record HealthChecks(
                 false,
                 changes + (changes == 1 ? " leader change" : " leader changes") + " in the last "
                         + formatWindow(samples) + " (threshold " + formatNumber(threshold(Check.LEADER_CHANGES)) + ").",
-                "The usual causes are slow disks and networks. Check etcd's log: "
-                        + commands.searchLog("lost leader|elected leader|slow"));
+                Step.here(
+                        "The usual causes are slow disks and networks. Check etcd's log",
+                        new SearchLog("lost leader|elected leader|slow")));
     }
 
     /** Checks the lag of the slowest voter. Learners are excluded, because they may still be catching up. */
@@ -347,7 +355,7 @@ public record HealthChecks(
                 false,
                 "Maximum raft lag is " + lag + " entries, on "
                         + slowest.getKey().label() + " (threshold " + formatNumber(threshold(Check.RAFT_LAG)) + ").",
-                "Check that member's disk and CPU. On its host, run: etcd-agentctl health --detail; " + commands.log());
+                Step.at(Place.named(slowest.getKey().hostName()), "To check that member's disk and CPU", Show.CHECKS));
     }
 
     /**
@@ -395,8 +403,14 @@ public record HealthChecks(
                 expiring.isEmpty()
                         ? "Next certificate to expire (" + certificateCount + " checked): " + nextExpiry + "."
                         : String.join(". ", expiring) + ".",
-                "Renew the certificate in place" + (commands.isStaticPod() ? " (kubeadm certs renew all)" : "")
-                        + ". etcd and the agent reload certificates and keys without a restart. " + CA_ROTATION_GUIDE);
+                new Step(
+                        Place.HERE,
+                        "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart",
+                        spelling.supervisor() == Supervisor.KUBELET
+                                ? List.of(KubeadmSpelling.RENEW_CERTIFICATES)
+                                : List.of(),
+                        null),
+                Step.manual(CA_ROTATION_GUIDE));
     }
 
     private CheckView openFiles() throws NoResultException {
@@ -410,11 +424,12 @@ public record HealthChecks(
                 "etcd has " + etcd.openFiles() + " of " + maxFiles + " usable file descriptors open ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.OPEN_FILES))
                         + ").",
-                (commands.isStaticPod()
-                                ? "Raise LimitNOFILE= of the container runtime"
-                                : "Set LimitNOFILE=65536 in the unit's [Service] section (systemctl edit "
-                                        + commands.unit() + "), then run 'etcd-agentctl restart'")
-                        + ". To list the connected clients, run: ss -tnp 'sport = :2379'");
+                spelling.supervisor() == Supervisor.KUBELET
+                        ? Step.manual("Raise LimitNOFILE= of the container runtime")
+                        : Step.here(
+                                "Set LimitNOFILE=65536 in the unit's [Service] section, and reload the unit. Then",
+                                Operate.RESTART),
+                Step.here("To list the connected clients", new Shell("ss -tnp 'sport = :2379'")));
     }
 
     /** Returns the latest measurement, or throws if it is missing or stale. */
@@ -422,7 +437,7 @@ public record HealthChecks(
         NodeMeasurements node = latest.orElseThrow(HealthChecks::noMeasurementException);
         if (age.compareTo(MAX_MEASUREMENT_AGE) > 0) {
             throw new NoResultException("no measurement has completed for " + formatDuration(seconds(age))
-                    + ". Check etcd's disk and journalctl -u etcd-agent -n 50");
+                    + ". Check etcd's disk and the agent's log");
         }
         return node;
     }

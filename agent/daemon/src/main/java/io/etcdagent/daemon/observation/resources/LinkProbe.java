@@ -125,7 +125,8 @@ public final class LinkProbe {
             for (MemberId second : ids.subList(index + 1, ids.size())) {
                 int ends = (reportsLost(first, second) ? 1 : 0) + (reportsLost(second, first) ? 1 : 0);
                 if (ends > 0) {
-                    findings.add(Finding.of(Symptom.DISCONNECTED, first, List.of(second), new Detail.ReportingEnds(ends)));
+                    findings.add(
+                            Finding.of(Symptom.DISCONNECTED, first, List.of(second), new Detail.ReportingEnds(ends)));
                 }
             }
         }

@@ -63,8 +63,10 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
                         slowDisk(EtcdMetrics::walFsync, MAX_FSYNC_SECONDS)
                                 .or(() -> slowDisk(EtcdMetrics::backendCommit, MAX_COMMIT_SECONDS))
                                 .map(millis -> Finding.of(Symptom.SLOW_DISK, member, new Detail.Millis(millis))),
-                        cpuWaitPercent().map(percent -> Finding.of(Symptom.CPU_STARVED, member, new Detail.Percent(percent))),
-                        slowRequests(MIN_BUSY_CPUS).map(requests -> Finding.of(Symptom.OVERLOADED, member, new Detail.Count(requests))),
+                        cpuWaitPercent()
+                                .map(percent -> Finding.of(Symptom.CPU_STARVED, member, new Detail.Percent(percent))),
+                        slowRequests(MIN_BUSY_CPUS)
+                                .map(requests -> Finding.of(Symptom.OVERLOADED, member, new Detail.Count(requests))),
                         Optional.of(unreachedPeers())
                                 .filter(peers -> !peers.isEmpty())
                                 .map(peers -> Finding.of(Symptom.ETCD_CANNOT_CONNECT, member, peers)),
@@ -96,7 +98,10 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
         return failuresPerMinute(0).entrySet().stream()
                 .filter(failure -> earlier.containsKey(failure.getKey()))
                 .max(Map.Entry.comparingByValue())
-                .map(failure -> Finding.of(Symptom.FAILING_REQUESTS, member, new Detail.FailedRequests(Math.round(failure.getValue()), failure.getKey())));
+                .map(failure -> Finding.of(
+                        Symptom.FAILING_REQUESTS,
+                        member,
+                        new Detail.FailedRequests(Math.round(failure.getValue()), failure.getKey())));
     }
 
     private Map<RequestFailure, Double> failuresPerMinute(int age) {

@@ -625,7 +625,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     private static void logRollback(Loss loss) {
-        log.error("{}. For the next step, run: etcd-agentctl health", loss.describeMemberLoss());
+        log.error("{}", loss.describeMemberLoss());
     }
 
     /** Returns whether this agent detected the loss itself. An existing claim must not suppress local detection. */

@@ -20,6 +20,8 @@ import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -28,6 +30,8 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Step;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -62,7 +66,7 @@ public final class ClearAlarmOperation extends Operation {
     /** At least 10% of the quota must be free afterward, or the alarm would soon be raised again. */
     private static final int HEADROOM_DIVISOR = 10;
 
-    private static final NextStep RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");
+    private static final Step RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");
 
     private final StorageLimits storage;
 
@@ -137,8 +141,8 @@ public final class ClearAlarmOperation extends Operation {
         }
     }
 
-    private static OperationAbortedException retryableFailure(Notice notice, List<GateView> failedGates) {
-        return OperationAbortedException.incomplete(notice.withNext(RETRY), failedGates);
+    private OperationAbortedException retryableFailure(Notice notice, List<GateView> failedGates) {
+        return OperationAbortedException.incomplete(notice.withNext(spell(RETRY)), failedGates);
     }
 
     // ---- gates ----
@@ -241,7 +245,8 @@ public final class ClearAlarmOperation extends Operation {
                 member,
                 isLocal,
                 isLocal ? storage.localFree().get() : storage.reportedFree().apply(id),
-                localEtcd.etcdctl(member.endpoint()));
+                localEtcd.etcdctl(member.endpoint()),
+                localEtcd.spelling());
     }
 
     private static String describeSize(MemberObservation observation) {
@@ -388,11 +393,9 @@ public final class ClearAlarmOperation extends Operation {
         long suggestedQuota = 2 * Math.max(dbSize, quota.orElse(0));
         return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggestedQuota
                         + " (quota-backend-bytes) in etcd's settings on every host.")
-                .withNext("Before each restart, check that all members are healthy", "etcd-agentctl members")
-                .withNext(
-                        "After raising the quota, run on one host at a time",
-                        localEtcd.unit().manualCommands().restart())
-                .withNext(RETRY);
+                .withNext(NextStep.here("Before each restart, check that all members are healthy", Show.MEMBERS))
+                .withNext(spell(Step.at(Place.EVERY_HOST, "After raising the quota", Control.RESTART)))
+                .withNext(spell(RETRY));
     }
 
     /**
@@ -440,8 +443,10 @@ public final class ClearAlarmOperation extends Operation {
                             defragmentedCount)
                     .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
                     .withDetail("Do not delete the agents' own keys.")
-                    .withNext("To see what uses the space", "etcd-agentctl prefixes")
-                    .withNext("To delete keys", localEtcd.etcdctl(Optional.empty()) + " del --prefix PREFIX");
+                    .withNext(NextStep.here("To see what uses the space", Show.PREFIXES))
+                    .withNext(spell(Step.here(
+                            "To delete keys",
+                            localEtcd.etcdctl(Optional.empty()).with("del", "--prefix", "PREFIX"))));
             throw OperationAbortedException.incomplete(withQuotaSteps(notice, sizeAfter), List.of());
         }
     }
@@ -464,7 +469,7 @@ public final class ClearAlarmOperation extends Operation {
             throw OperationAbortedException.incomplete(
                     Notice.of("The alarm was disarmed, but not all members accept writes.")
                             .withDetail(e.getMessage())
-                            .withNext("To check the alarms", "etcd-agentctl alarms"),
+                            .withNext(NextStep.here("To check the alarms", Show.ALARMS)),
                     List.of());
         }
         long sizeAfter = totalSize(cluster);

@@ -15,10 +15,14 @@ import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
@@ -126,16 +130,14 @@ public final class DefragmentOperation extends Operation {
             return OperationResult.unfinished(withRequestError(notice, error)
                             .withDetail("Other restarts are blocked until it is healthy.")
                             .withNext(NextStep.findCause())
-                            .withNext(
-                                    "If etcd was stopped manually",
-                                    localEtcd.unit().manualCommands().start()))
+                            .withNext(localEtcd.spelling().here("If etcd was stopped manually", Control.START)))
                     .withGates(failedGates);
         }
         DefragmentOutcome outcome = new DefragmentOutcome(initialStatus.dbSize(), readDbSize(), error);
         return run.finish(
                 "removing the disruption record",
                 run::removeRecord,
-                OperationResult.of(outcome.state(), outcome.notice(run.node().label()))
+                OperationResult.of(outcome.state(), outcome.notice(run.node().label(), localEtcd.spelling()))
                         .withSpace(outcome.dbSizeChange().orElse(null)));
     }
 
@@ -170,14 +172,14 @@ public final class DefragmentOperation extends Operation {
             return isSuccessful() ? sizeAfter.map(bytes -> new DbSizeChange(sizeBefore, bytes)) : Optional.empty();
         }
 
-        Notice notice(String label) {
+        Notice notice(String label, Spelling spelling) {
             String sizes = FileSize.format(sizeBefore) + " before, "
                     + sizeAfter.map(FileSize::format).orElse("unknown size") + " after";
             if (!isSuccessful()) {
                 return withRequestError(
                                 Notice.of(label + " is healthy but may not have been defragmented (" + sizes + ")."),
                                 error)
-                        .withNext("After fixing the cause", "etcd-agentctl defragment");
+                        .withNext(spelling.here("After fixing the cause", Operate.of(OperationKind.DEFRAGMENT)));
             }
             Notice notice = Notice.of(label + " was defragmented (" + sizes + ").");
             return error.map(message ->

@@ -17,13 +17,12 @@ import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -142,13 +141,11 @@ public final class LeaveOperation extends MembershipOperation {
                 .withDetails(oldData.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList())
-                .withNext(new NextStep(
-                                "To retire this host",
-                                "systemctl disable --now "
-                                        + ShellWords.quote(unit.manualCommands().unit()))
+                .withNext(unit.spelling()
+                        .here("To retire this host", Control.DISABLE)
                         .optional())
-                .withNext(
-                        Steps.join(remainingCluster.servingVoters()).optional().withPurpose("To rejoin the cluster"));
+                .withNext(spell(
+                        Steps.join(remainingCluster.servingVoters()).optional().withPurpose("To rejoin the cluster")));
         return run.finish(
                 "deleting the member's agent state and the disruption record",
                 () -> removal.cleanUp(member),
@@ -188,11 +185,12 @@ public final class LeaveOperation extends MembershipOperation {
             dataGate = GateView.fail(
                     GateId.DATA_DIRECTORY,
                     "Cannot move the data aside: " + e.getMessage() + ".",
-                    RemovalGates.removeFromAnotherHost(member));
+                    spell(RemovalGates.removeFromAnotherHost(member)));
         }
         return List.of(
-                RemovalGates.checkUnit(observation, localEtcd.unit().manualCommands()),
-                RemovalGates.checkSameMember(observation, member, localEtcd.configuredMember(), dataOwner, overrides),
+                RemovalGates.checkUnit(observation, localEtcd.spelling()),
+                RemovalGates.checkSameMember(
+                        observation, member, localEtcd.configuredMember(), dataOwner, overrides, localEtcd.spelling()),
                 dataGate);
     }
 }

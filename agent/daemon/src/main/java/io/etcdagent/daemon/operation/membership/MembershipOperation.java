@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.membership;
 
 import io.etcdagent.daemon.decision.gates.GateInput;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
@@ -14,11 +15,15 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ResumableOperation;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -116,10 +121,10 @@ abstract class MembershipOperation extends ResumableOperation {
     private Optional<ClusterView> confirmRemoval(MemberId member, String failure) throws OperationAbortedException {
         ClusterView cluster = observer.observeCluster();
         if (!cluster.isListUnconfirmed() && cluster.find(member).isPresent()) {
-            String arguments = run.request().kind() == OperationKind.REMOVE ? " " + member.hex() : "";
-            throw OperationAbortedException.failed(Notice.of(failure)
-                    .withNext(
-                            "To retry", "etcd-agentctl " + run.request().kind().wireName() + arguments));
+            Step retry = run.request().kind() == OperationKind.REMOVE
+                    ? Steps.remove("To retry", member)
+                    : Step.here("To retry", Operate.LEAVE);
+            throw OperationAbortedException.failed(Notice.of(failure).withNext(spell(retry)));
         }
         return Optional.of(cluster).filter(view -> view.confirmsAbsenceOf(member));
     }
@@ -134,7 +139,7 @@ abstract class MembershipOperation extends ResumableOperation {
         // The quorum may be permanently lost, so a rebuild must still be accepted.
         return Optional.of(new PendingWork.MemberUnhealthy(Notice.of(
                         "Operation " + run.id() + " (" + run.request().kind().wireName() + ") is waiting for a quorum.")
-                .withNext("To check the cluster", "etcd-agentctl health")));
+                .withNext(NextStep.here("To check the cluster", Show.CAUSE))));
     }
 
     final OperationResult unconfirmedRemoval() {

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -17,12 +16,15 @@ import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Place;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -73,14 +75,16 @@ public final class RemoveOperation extends MembershipOperation {
         }
         Notice notice = Notice.of(label + " was removed from the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member));
-        notice = localEtcd.unit().manualCommands().isStaticPod()
-                ? notice.withNext(NextStep.manual("To add a member with kubeadm, see " + ManualCommands.KUBEADM_GUIDE)
+        notice = localEtcd.spelling().supervisor() == Supervisor.KUBELET
+                ? notice.withNext(NextStep.manual("To add a member with kubeadm, see " + Runbook.KUBEADM)
                         .optional())
-                : notice.withNext(Steps.join(remainingCluster.get().servingVoters())
+                : notice.withNext(spell(Steps.join(remainingCluster.get().servingVoters())
                                 .optional()
                                 .withPurpose("To add a replacement")
-                                .on(NextStep.Scope.NEW_HOST))
-                        .withNext(Steps.LEAVE.withPurpose("If the old host comes back online, run on that host"));
+                                .on(Place.NEW_HOST)))
+                        .withNext(spell(Steps.LEAVE
+                                .withPurpose("If the removed member comes back online")
+                                .on(Place.OPERATOR_CHOOSES)));
         return run.finish(
                 "deleting the member's agent state and the disruption record",
                 () -> {

@@ -41,7 +41,7 @@ public final class FutureJoinCheck extends Operation {
                 localEtcd.configuredMember().orElseThrow(),
                 replacement.stagingEtcd().check(),
                 DataContents.UNKNOWN,
-                localEtcd.unit().manualCommands());
+                localEtcd.spelling());
         // The new members have the addresses and the certificates of the old ones.
         List<String> peerErrors =
                 replacement.peerCheck().checkOutbound(host.observation().cluster(), host.isEtcdDown());

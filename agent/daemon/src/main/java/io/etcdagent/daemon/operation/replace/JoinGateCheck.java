@@ -113,7 +113,7 @@ final class JoinGateCheck {
                 slowChecks == null
                         ? replacement.inspector().read()
                         : latest().host().data(),
-                localEtcd.unit().manualCommands());
+                localEtcd.spelling());
         try {
             ClusterView cluster = observeCluster(request, endpoint, host);
             latest = evaluate(stage, endpoint, host, cluster);
@@ -150,7 +150,10 @@ final class JoinGateCheck {
                     findPermissionError(endpoint),
                     replacement.peerCheck().checkOutbound(cluster, host.isEtcdDown()),
                     PreflightGate.checkReplacement(
-                            replacement.preflight().check(cluster), OperationKind.JOIN, stage.overrides()));
+                            replacement.preflight().check(cluster),
+                            OperationKind.JOIN,
+                            stage.overrides(),
+                            localEtcd.spelling()));
         }
         long maxDbSize = cluster.maxDbSize();
         List<GateView> gates = new ArrayList<>(JoinGates.check(
@@ -221,13 +224,14 @@ final class JoinGateCheck {
                     request.cluster(), list.clusterId().hex());
         }
         if (!expectedClusterId.equals(list.clusterId().hex())) {
-            throw new UnusableEndpointException(JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId()));
+            throw new UnusableEndpointException(
+                    JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId(), localEtcd.spelling()));
         }
         return host.asJoinTarget(replacement.otherClusters().preview(list));
     }
 
     /** Prevents a caller from making the agent of an active member send its etcd password to an arbitrary address. */
-    private static void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
+    private void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
             throws UnusableEndpointException {
         Member local =
                 currentCluster.localMember().filter(currentCluster::isServing).orElse(null);
@@ -242,7 +246,7 @@ final class JoinGateCheck {
                                 currentCluster.otherClusters().stream().map(OtherCluster::members))
                         .flatMap(known -> known.members().stream())
                         .noneMatch(member -> member.clientUrls().contains(endpoint))) {
-            throw new UnusableEndpointException(JoinGates.servingMember(local, list));
+            throw new UnusableEndpointException(JoinGates.servingMember(local, list, localEtcd.spelling()));
         }
     }
 

@@ -31,14 +31,15 @@ import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.operation.replace.JoinGateCheck.Evaluation;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
@@ -240,12 +241,8 @@ public final class JoinOperation extends MemberReplacement {
                 .map(member -> result.withDetail(member.label() + " was removed."))
                 .orElse(result);
         if (mayBeDisabled()) {
-            outcome = outcome.withNotice(outcome.notice()
-                    .withNext(
-                            "To start etcd at boot",
-                            "systemctl enable "
-                                    + ShellWords.quote(
-                                            localEtcd.unit().manualCommands().unit())));
+            outcome = outcome.withNotice(
+                    outcome.notice().withNext(localEtcd.spelling().here("To start etcd at boot", Control.ENABLE)));
         }
         Optional<ReplacedMember> liveMember = joinPlan().liveMember();
         if (liveMember.isPresent()) {
@@ -290,25 +287,27 @@ public final class JoinOperation extends MemberReplacement {
                 new MemberRemoval(services).remove(run, member.memberId());
                 return result.withNotice(result.notice()
                         .withDetail(member.label() + " was removed.")
-                        .withNext(Steps.LEAVE
+                        .withNext(spell(Steps.LEAVE
                                 .withPurpose("To prevent its etcd from restarting")
-                                .on(member.host())));
+                                .on(member.host()))));
             } catch (EtcdException e) {
                 error = e.getMessage();
             }
         }
-        return removalFailed(result, member, error);
+        return removalFailed(result, member, error, localEtcd.spelling());
     }
 
     /** Adds a failed removal of the replaced member to the result. An earlier failure remains the summary. */
-    static OperationResult removalFailed(OperationResult result, ReplacedMember member, String error) {
+    static OperationResult removalFailed(
+            OperationResult result, ReplacedMember member, String error, Spelling spelling) {
         Notice notice = result.state() == OperationState.SUCCEEDED
                 ? result.notice().asCauseOf("The new member has joined, but " + member.label() + " was not removed.")
                 : result.notice();
         return OperationResult.of(
                 OperationState.FAILED,
                 notice.withDetail("Cannot remove " + member.label() + ": " + error)
-                        .withNext(Steps.LEAVE.withPurpose("To remove it").on(member.host())));
+                        .withNext(spelling.spell(
+                                Steps.LEAVE.withPurpose("To remove it").on(member.host()))));
     }
 
     // ---- undoing ----
@@ -349,8 +348,9 @@ public final class JoinOperation extends MemberReplacement {
         complete(OperationState.FAILED);
         // A resumed join has no requested endpoint.
         String endpoint = run.request().endpoint();
-        NextStep retry = endpoint == null ? Steps.join(cluster.servingVoters()) : Steps.join(URI.create(endpoint));
-        return OperationResult.of(OperationState.FAILED, notice.withNext(retry.withPurpose("After fixing the cause")));
+        Step retry = endpoint == null ? Steps.join(cluster.servingVoters()) : Steps.join(URI.create(endpoint));
+        return OperationResult.of(
+                OperationState.FAILED, notice.withNext(spell(retry.withPurpose("After fixing the cause"))));
     }
 
     /**

@@ -25,6 +25,8 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.ResumableOperation;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -403,9 +405,11 @@ abstract class MemberReplacement extends ResumableOperation {
         if (plan().added().isEmpty() || (isBefore(Phase.PROMOTE) && !voter)) {
             return result;
         }
-        NextStep abort = new NextStep(
+        NextStep abort = etcdctl(
                 "To abort, remove the new member",
-                etcdctl("member remove " + plan().added().get().hex()));
+                "member",
+                "remove",
+                plan().added().get().hex());
         return result.withNotice(result.notice().withNext(abort.optional()));
     }
 
@@ -734,8 +738,7 @@ abstract class MemberReplacement extends ResumableOperation {
             }
             if (deadline.isExpired()) {
                 throw new RetryLaterException(run.node().label() + " has made no progress for "
-                        + lifecycle.verifyTimeout().toSeconds() + " s: " + progress.message() + ". To read etcd's log: "
-                        + localEtcd.unit().manualCommands().log());
+                        + lifecycle.verifyTimeout().toSeconds() + " s: " + progress.message());
             }
             reporter.reportIfDue(progress::message);
         }
@@ -752,8 +755,8 @@ abstract class MemberReplacement extends ResumableOperation {
 
     private RetryLaterException stagingFailure(String message, StagingEtcd.Instance instance) throws IOException {
         run.reportOutput("staging etcd", instance.lastMessage());
-        return new RetryLaterException(message + " To read etcd's last log line, run on that member's host:"
-                + " journalctl -u etcd-agent | grep 'staging etcd:'");
+        return new RetryLaterException(
+                message + " The agent's log on that member's host has etcd's last line, after 'staging etcd:'");
     }
 
     private void promote() throws RetryLaterException, InterruptedException {
@@ -791,9 +794,11 @@ abstract class MemberReplacement extends ResumableOperation {
         return finish(
                 OperationState.SUCCEEDED,
                 Notice.of(describeOutcome() + " and remains a learner.")
-                        .withNext(
+                        .withNext(etcdctl(
                                 "To promote it",
-                                etcdctl("member promote " + run.node().member().hex())));
+                                "member",
+                                "promote",
+                                run.node().member().hex())));
     }
 
     // ---- compare the data ----
@@ -827,8 +832,9 @@ abstract class MemberReplacement extends ResumableOperation {
         Notice mismatchNotice = Notice.of("Data mismatch. " + mismatch)
                 .withDetail("Restarts are blocked. Find the cause before restarting or removing any member.")
                 .withNext(compareHashesStep())
-                .withNext(new NextStep("To accept the mismatch and allow restarts", "etcd-agentctl cancel " + run.id())
-                        .onlyIf(NextStep.Condition.LOSS_ACCEPTED));
+                .withNext(
+                        NextStep.here("To accept the mismatch and allow restarts", Call.of(Call.Kind.CANCEL, run.id()))
+                                .onlyIf(NextStep.Condition.LOSS_ACCEPTED));
         awaitingAcknowledgment = true;
         while (!acknowledged) {
             run.reportProgress(mismatchNotice.text());
@@ -843,13 +849,17 @@ abstract class MemberReplacement extends ResumableOperation {
     }
 
     private NextStep compareHashesStep() {
-        return new NextStep(
+        return etcdctl(
                 "To compare the hashes (add --rev to use one revision for all members)",
-                etcdctl("--command-timeout=10m endpoint hashkv"));
+                "--command-timeout=10m",
+                "endpoint",
+                "hashkv");
     }
 
-    private String etcdctl(String arguments) {
-        return localEtcd.etcdctl(Optional.empty()) + " " + arguments;
+    private NextStep etcdctl(String purpose, String... arguments) {
+        return localEtcd
+                .spelling()
+                .here(purpose, localEtcd.etcdctl(Optional.empty()).with(arguments));
     }
 
     /**
@@ -894,9 +904,9 @@ abstract class MemberReplacement extends ResumableOperation {
         if (!oldDataPaths.isEmpty() && !run.checkpoint().oldDataRedundant()) {
             notice = notice.withDetail("Keep the old data: it may have writes that the cluster lacks.");
         } else if (!oldDataPaths.isEmpty()) {
-            notice = notice.withNext(
-                    new NextStep("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths))
-                            .optional());
+            notice = notice.withNext(NextStep.here(
+                            "When you no longer need the old data", new Shell(MemberData.deleteCommand(oldDataPaths)))
+                    .optional());
         }
         return lifecycle.finish(run, result.withNotice(notice));
     }

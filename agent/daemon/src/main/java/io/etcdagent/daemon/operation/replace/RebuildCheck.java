@@ -180,7 +180,7 @@ public final class RebuildCheck {
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
                         walState,
                         corruption,
-                        localEtcd.unit().manualCommands()),
+                        localEtcd.spelling()),
                 localState,
                 Stream.concat(
                                 cluster.members().stream().flatMap(list -> list.members().stream()),

@@ -36,6 +36,7 @@ import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildEvidence;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -43,6 +44,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RebuildStep;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceContents;
@@ -337,12 +339,12 @@ public final class RebuildOperation extends ResumableOperation {
     private void requireEtcdNotStarted(RebuildManifest manifest)
             throws OperationAbortedException, UnitException, IOException {
         if (!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
-            throw OperationAbortedException.failed(
-                    Notice.of("etcd was started after the new data was staged and may have accepted writes.")
-                            .withNext(
-                                    "Stop any service that keeps restarting and so starts etcd, then retry. To list them",
-                                    "systemctl list-dependencies --reverse "
-                                            + ShellWords.quote(localEtcd.unit().name())));
+            throw OperationAbortedException.failed(Notice.of(
+                            "etcd was started after the new data was staged and may have accepted writes.")
+                    .withNext(NextStep.here(
+                            "Stop any service that keeps restarting and so starts etcd, then retry. To list them",
+                            new Shell("systemctl list-dependencies --reverse "
+                                    + ShellWords.quote(localEtcd.unit().name())))));
         }
     }
 
@@ -395,7 +397,8 @@ public final class RebuildOperation extends ResumableOperation {
         if (backup.isPresent() && source.isReadable()) {
             gates.add(RestoreGates.sameCluster(source.members(), evidence.presentMembers(), overrides));
         }
-        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD, overrides));
+        gates.add(PreflightGate.checkReplacement(
+                localEtcd.runPreflight(), OperationKind.REBUILD, overrides, localEtcd.spelling()));
         services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::add);
         if (Gate.failed(gates).isEmpty()) {
             gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request()));
@@ -482,7 +485,7 @@ public final class RebuildOperation extends ResumableOperation {
             if (manifest.isEmpty() || !manifest.get().parameters().soleMember()) {
                 notice = notice.withDetail("Keep the lost hosts powered off, or disable etcd on them,"
                                 + " so that the old cluster cannot regain its quorum.")
-                        .withNext(Steps.join(newMembers).on(NextStep.Scope.OTHER_HOSTS));
+                        .withNext(spell(Steps.join(newMembers).on(Place.OTHER_HOSTS)));
             }
             if (manifest.isPresent()
                     && manifest.get().revision() <= manifest.get().sourceRevision()) {

@@ -175,9 +175,10 @@ public final class RecoverOperation extends MemberReplacement {
                 replacement.stagingEtcd().check(),
                 memberData.check(
                         maxDbSize, replacement.backups().find(input.cluster()).isPresent() ? 0 : maxDbSize),
-                input.manualCommands());
+                input.spelling());
         List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
-        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER, stage.overrides()));
+        gates.add(PreflightGate.checkReplacement(
+                localEtcd.runPreflight(), OperationKind.RECOVER, stage.overrides(), localEtcd.spelling()));
         services.gates().checkBoundUnits(stage).ifPresent(gates::add);
         if (input.configuredMember().isPresent()) {
             gates.add(verdict.check(input.configuredMember().get(), gates, run.request()));
@@ -311,7 +312,7 @@ public final class RecoverOperation extends MemberReplacement {
         }
         return run.fail(
                 notice.withDetail(observer.observeCluster().failureTolerance().describe())
-                        .withNext(Steps.RECOVER.withPurpose("After fixing the cause")));
+                        .withNext(spell(Steps.RECOVER.withPurpose("After fixing the cause"))));
     }
 
     @Override
@@ -330,8 +331,7 @@ public final class RecoverOperation extends MemberReplacement {
         return memberData
                 .findSnapshot(run.id())
                 .map(file -> "A snapshot was saved before the recovery: " + file)
-                .orElse(
-                        "This host has no snapshot from before the recovery. To see the latest backup, run: etcd-agentctl backup list");
+                .orElse("This host has no snapshot from before the recovery.");
     }
 
     // ---- resuming ----

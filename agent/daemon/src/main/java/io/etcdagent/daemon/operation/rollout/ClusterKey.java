@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.rollout;
 
 import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.io.IOException;
@@ -102,9 +103,9 @@ public final class ClusterKey {
             throw unusableKey("A rollout with a hook or a reboot requires " + file + ", which does not exist.");
         } catch (AccessDeniedException e) {
             throw new UnusableKeyException(Notice.of("User " + agentUser() + " cannot read " + file + ".")
-                    .withNext(
-                            "To grant access, run as root",
-                            installCommand() + ".new <" + FILE + " && mv " + FILE + ".new " + FILE));
+                    .withNext(NextStep.here(
+                            "To grant access as root",
+                            new Shell(installCommand() + ".new <" + FILE + " && mv " + FILE + ".new " + FILE))));
         } catch (IOException e) {
             throw unusableKey("Cannot read " + file + ": " + e.getMessage() + ".");
         }
@@ -112,7 +113,8 @@ public final class ClusterKey {
 
     private static UnusableKeyException unusableKey(String reason) {
         return new UnusableKeyException(Notice.of(reason)
-                .withNext("To create a key, run as root", "head -c 32 /dev/urandom | base64 | " + installCommand())
+                .withNext(NextStep.here(
+                        "To create a key as root", new Shell("head -c 32 /dev/urandom | base64 | " + installCommand())))
                 .withNext(copyStep()));
     }
 
@@ -121,9 +123,9 @@ public final class ClusterKey {
      * read from etcd could direct the key to an attacker.
      */
     static NextStep copyStep() {
-        return new NextStep(
-                        "To copy the key, run as root for each other HOST",
-                        "ssh root@HOST " + installCommand() + " <" + FILE)
+        return NextStep.here(
+                        "To copy the key as root to each other HOST",
+                        new Shell("ssh root@HOST " + installCommand() + " <" + FILE))
                 .onlyIf(NextStep.Condition.OTHER);
     }
 

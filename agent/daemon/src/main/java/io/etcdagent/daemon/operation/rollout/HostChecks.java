@@ -25,9 +25,11 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -195,7 +197,7 @@ public final class HostChecks {
     }
 
     /** Lists each finding once, grouped by gate, with the affected members. */
-    private static List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
+    private List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
         GateView noResult = GateView.fail(
                         GateId.ALL_HOSTS_CHECKED,
                         "The agent did not respond within " + RESULT_TIMEOUT.toSeconds() + " s.")
@@ -205,7 +207,7 @@ public final class HostChecks {
         for (RolloutMemberView member : members) {
             for (GateView finding : results.getOrDefault(member.id(), List.of(noResult))) {
                 namesByFinding
-                        .computeIfAbsent(finding, ignored -> new ArrayList<>())
+                        .computeIfAbsent(finding.toStored(), ignored -> new ArrayList<>())
                         .add(NextStep.sanitizeName(member.name()));
             }
         }
@@ -217,11 +219,16 @@ public final class HostChecks {
                 .toList();
     }
 
-    private static GateView withMemberNames(GateView finding, List<String> names) {
-        // The preflight's next steps apply only to the host that ran it.
-        List<NextStep> steps = finding.next().stream()
-                .map(step -> finding.is(GateId.PREFLIGHT) && step.target() == null ? step.on(names) : step)
-                .toList();
+    private GateView withMemberNames(GateView finding, List<String> names) {
+        List<NextStep> steps = new ArrayList<>(finding.next());
+        steps.replaceAll(step -> step.suggestedOn(names));
+        if (finding.is(GateId.NO_V2_DATA) || finding.is(GateId.STORED_MEMBERS)) {
+            // One rollout serves all the hosts.
+            steps = List.of(localEtcd
+                    .spelling()
+                    .here("To restart the members after changing their settings", StartRollout.of(RolloutKind.RESTART))
+                    .optional());
+        }
         return new GateView(
                 finding.name(),
                 finding.hard(),
@@ -268,10 +275,14 @@ public final class HostChecks {
         if (targetVersion != null) {
             gates.add(PreflightGate.checkRestart(
                     localEtcd.runPreflight(),
-                    GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()))));
+                    GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of())),
+                    localEtcd.spelling()));
             gates.addAll(upgradeCheck.check(EtcdVersion.parse(targetVersion).orElseThrow(), observer.observeCluster()));
         }
-        return Gate.failed(gates).stream().limit(MAX_FINDINGS).toList();
+        return Gate.failed(gates).stream()
+                .limit(MAX_FINDINGS)
+                .map(GateView::toStored)
+                .toList();
     }
 
     /** Signs a value and writes it under this agent's lease. */

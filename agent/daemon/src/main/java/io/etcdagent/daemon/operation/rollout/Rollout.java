@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -73,7 +74,7 @@ public record Rollout(
     /** The request digest of the rollouts that {@link DefragmentScheduler} starts. No API request has this digest. */
     static final String SCHEDULED_DIGEST = "scheduled";
 
-    static final NextStep SHOW_ROLLOUT = new NextStep("To see the rollout", "etcd-agentctl rollout");
+    static final NextStep SHOW_ROLLOUT = NextStep.here("To see the rollout", Show.ROLLOUT);
 
     String id() {
         return view.id();
@@ -240,7 +241,7 @@ public record Rollout(
                 steps.addAll(gate.next());
             }
             for (NextStep step : steps) {
-                result = result.withNext(step.target() == null ? step.on(member.name()) : step);
+                result = result.withNext(step.suggestedOn(List.of(member.name())));
             }
         }
         return result;
@@ -387,6 +388,14 @@ public record Rollout(
         return withView(view.toBuilder().revision(revision));
     }
 
+    /** Returns the rollout as it is written to etcd. Its members are always in that form. */
+    Rollout toStored() {
+        RolloutView.Builder builder = view.toBuilder()
+                .gates(view.gates().stream().map(GateView::toStored).toList());
+        Notice notice = view.notice();
+        return withView(notice == null ? builder : builder.notice(notice.toStored()));
+    }
+
     private Rollout withView(RolloutView.Builder builder) {
         return new Rollout(
                 clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window, authorization);
@@ -429,9 +438,9 @@ public record Rollout(
                 progress.notice().text(),
                 started ? Objects.requireNonNullElse(member.startedAt(), now) : null,
                 finished ? now : null,
-                progress.gates(),
+                progress.gates().stream().map(GateView::toStored).toList(),
                 started ? progress.dbSize() : null,
-                progress.notice());
+                progress.notice().toStored());
     }
 
     private record Progress(

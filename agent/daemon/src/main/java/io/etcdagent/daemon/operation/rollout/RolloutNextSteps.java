@@ -1,6 +1,10 @@
 package io.etcdagent.daemon.operation.rollout;
 
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -16,11 +20,12 @@ import java.util.Objects;
  * host.
  */
 final class RolloutNextSteps {
-    static final NextStep ABORT = new NextStep("To abort the rollout", "etcd-agentctl rollout abort");
-    static final NextStep START_AGENT = new NextStep("To start the agent", "systemctl start etcd-agent");
-    static final NextStep AGENT_LOG = new NextStep("To read the agent's log", "journalctl -u etcd-agent");
-    static final NextStep LIST_OPERATIONS = new NextStep("To list the operations", "etcd-agentctl operations");
-    static final NextStep HOOK_OUTPUT = new NextStep("To see the hook's output", "journalctl -u 'etcd-agent-hook@*'");
+    static final NextStep ABORT = NextStep.here("To abort the rollout", Call.of(Call.Kind.ABORT_ROLLOUT));
+    static final NextStep START_AGENT = NextStep.here("To start the agent", ControlAgent.START);
+    static final NextStep AGENT_LOG = NextStep.here("To read the agent's log", ControlAgent.LOG);
+    static final NextStep LIST_OPERATIONS = NextStep.here("To list the operations", Show.OPERATIONS);
+    static final NextStep HOOK_OUTPUT =
+            NextStep.here("To see the hook's output", new Shell("journalctl -u 'etcd-agent-hook@*'"));
 
     private static final List<NextStep> ALLOWED =
             List.of(ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT, PendingRestart.RELOAD);
@@ -78,12 +83,13 @@ final class RolloutNextSteps {
         return steps.stream().map(RolloutNextSteps::sanitize).distinct().toList();
     }
 
+    /** Looks a stored step up by its command, which is all that identifies it in the format of 0.3.0. */
     private static NextStep sanitize(NextStep stored) {
-        NextStep diagnose = NextStep.findCause();
         return ALLOWED.stream()
                 .filter(step -> Objects.equals(step.command(), stored.command()))
-                .map(step -> new NextStep(step.purpose(), step.command(), stored.target(), stored.condition()))
+                .map(step -> step.onlyIf(stored.condition()))
                 .findFirst()
-                .orElseGet(() -> new NextStep(diagnose.purpose(), diagnose.command(), stored.target(), null));
+                .orElseGet(NextStep::findCause)
+                .on(stored.toStored().where());
     }
 }

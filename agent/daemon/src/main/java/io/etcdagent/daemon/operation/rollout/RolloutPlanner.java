@@ -20,6 +20,8 @@ import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -58,7 +60,7 @@ public final class RolloutPlanner {
     private static final Duration LEARNER_REGISTRATION_TIMEOUT = Duration.ofSeconds(2);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
-    private static final NextStep CHECK_HEALTH = new NextStep("To check the cluster", "etcd-agentctl health");
+    private static final NextStep CHECK_HEALTH = NextStep.here("To check the cluster", Show.CAUSE);
 
     private final RolloutStore store;
     private final AgentRegistry registry;
@@ -257,9 +259,9 @@ public final class RolloutPlanner {
         Notice notice = Notice.of(active.title() + ", requested by "
                 + active.view().requestedBy() + ", is " + active.view().state().wireName() + ".");
         return active.isRunning()
-                ? notice.withNext("To watch it", "etcd-agentctl rollout watch")
-                : notice.withNext("To resume it", "etcd-agentctl rollout resume")
-                        .withNext("To abort it", "etcd-agentctl rollout abort");
+                ? notice.withNext(NextStep.here("To watch it", Show.ROLLOUT_PROGRESS))
+                : notice.withNext(NextStep.here("To resume it", Call.of(Call.Kind.RESUME_ROLLOUT)))
+                        .withNext(NextStep.here("To abort it", Call.of(Call.Kind.ABORT_ROLLOUT)));
     }
 
     /**
@@ -370,12 +372,7 @@ public final class RolloutPlanner {
         target.ifPresent(version -> gates.add(UpgradePath.check(version, cluster)));
         gates.addAll(
                 clusterKey.passed()
-                        ? hostChecks.checkAll(
-                                members,
-                                target,
-                                hook,
-                                overrides,
-                                cluster)
+                        ? hostChecks.checkAll(members, target, hook, overrides, cluster)
                         : List.of(GateView.fail(
                                         GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
                                 .withCause(GateId.CLUSTER_KEY)));
@@ -403,7 +400,7 @@ public final class RolloutPlanner {
                     "Cannot determine which agents are running: the cluster has no quorum.",
                     CHECK_HEALTH);
         }
-        List<String> missing;
+        List<RolloutMemberView> missing;
         try {
             missing = awaitAgentsOf(members, agent -> true, deadline);
         } catch (CoordinationException e) {
@@ -413,9 +410,10 @@ public final class RolloutPlanner {
                 ? GateView.pass(GateId.ALL_AGENTS_RUNNING, "Every member has a running agent.")
                 : GateView.fail(
                         GateId.ALL_AGENTS_RUNNING,
-                        "No agent is running for " + String.join(", ", missing) + ".",
-                        new NextStep("On each of those hosts", "systemctl start etcd-agent"),
-                        new NextStep("To list the running agents", "etcd-agentctl members"));
+                        "No agent is running for " + labels(missing) + ".",
+                        RolloutNextSteps.START_AGENT.on(
+                                missing.stream().map(RolloutMemberView::name).toList()),
+                        NextStep.here("To list the running agents", Show.MEMBERS));
     }
 
     /**
@@ -429,13 +427,13 @@ public final class RolloutPlanner {
                 return GateView.fail(GateId.CLUSTER_KEY, "Cannot compare the cluster keys of all agents.")
                         .withCause(GateId.ALL_AGENTS_RUNNING);
             }
-            List<String> mismatched = awaitAgentsOf(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
+            List<RolloutMemberView> mismatched =
+                    awaitAgentsOf(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
             return mismatched.isEmpty()
                     ? GateView.pass(GateId.CLUSTER_KEY, "All agents have the same cluster key.")
                     : GateView.fail(
                             GateId.CLUSTER_KEY,
-                            "The cluster key is missing, unusable or different on " + String.join(", ", mismatched)
-                                    + ".",
+                            "The cluster key is missing, unusable or different on " + labels(mismatched) + ".",
                             ClusterKey.copyStep());
         } catch (UnusableKeyException e) {
             return GateView.fail(
@@ -445,15 +443,17 @@ public final class RolloutPlanner {
         }
     }
 
-    /** Like {@link #awaitAgents}, but returns the members' labels. */
-    private List<String> awaitAgentsOf(List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline)
+    private static String labels(List<RolloutMemberView> members) {
+        return members.stream().map(Rollout::label).collect(Collectors.joining(", "));
+    }
+
+    /** Like {@link #awaitAgents}, but returns the members. */
+    private List<RolloutMemberView> awaitAgentsOf(
+            List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline)
             throws CoordinationException {
         List<String> missing =
                 awaitAgents(members.stream().map(RolloutMemberView::id).toList(), filter, deadline);
-        return members.stream()
-                .filter(member -> missing.contains(member.id()))
-                .map(Rollout::label)
-                .toList();
+        return members.stream().filter(member -> missing.contains(member.id())).toList();
     }
 
     /** Waits until every member has a matching agent, and returns the IDs of those that have none at the deadline. */

@@ -159,10 +159,9 @@ public final class RolloutStore {
      */
     Optional<Rollout> create(Rollout rollout, long pointerRevision) throws CoordinationException {
         String key = keys.rollout(rollout.id());
-        String value = FORMAT.write(key, rollout);
+        String value = FORMAT.write(key, rollout.toStored());
         List<KeyValue> existing = listOldestFirst();
-        String errorMessage =
-                "Cannot determine whether rollout " + rollout.id() + " was started (check with etcd-agentctl rollout)";
+        String errorMessage = "Cannot determine whether rollout " + rollout.id() + " was started";
         return CoordinationException.wrap(errorMessage, () -> {
             Transaction transaction = Transaction.begin().ifModifiedAt(keys.currentRollout(), pointerRevision);
             for (KeyValue expired : existing.subList(0, Math.max(0, existing.size() - HISTORY_SIZE + 1))) {
@@ -185,7 +184,7 @@ public final class RolloutStore {
      */
     Optional<Rollout> write(Rollout rollout) throws CoordinationException {
         String key = keys.rollout(rollout.id());
-        String value = VersionedJson.write(rollout);
+        String value = VersionedJson.write(rollout.toStored());
         return CoordinationException.wrap("Cannot write the rollout", () -> {
             Transaction.Outcome outcome = etcd.commit(
                     Transaction.begin()

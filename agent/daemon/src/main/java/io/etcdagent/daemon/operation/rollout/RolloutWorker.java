@@ -17,6 +17,7 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.rollout.AuthorizationLedger.Claim;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -252,9 +253,7 @@ final class RolloutWorker {
             // The invocation ID is needed later to determine whether the member was restarted.
             Notice notice = Notice.of("Waiting: cannot read the invocation ID of "
                             + localEtcd.unit().name() + ".")
-                    .withNext(
-                            "To check the unit",
-                            localEtcd.unit().manualCommands().status());
+                    .withNext(localEtcd.spelling().here("To check the unit", Control.STATUS));
             report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }

@@ -23,13 +23,13 @@ final class UpgradePath {
      * @param minTarget the first release without a known defect that corrupts data
      * @param notes the precautions that the agent cannot enforce
      */
-    private record Step(EtcdVersion minSource, EtcdVersion minTarget, List<String> notes) {}
+    private record Hop(EtcdVersion minSource, EtcdVersion minTarget, List<String> notes) {}
 
     /** Based on etcd's upgrade guides (https://etcd.io/docs/latest/upgrades/) and the issues cited below. */
-    private static final List<Step> STEPS = List.of(
+    private static final List<Hop> HOPS = List.of(
             // 3.5.0 to 3.5.2 can lose writes in a crash (etcd-io/etcd#13766). etcd 3.5 writes only the hash of a new
             // password to the Raft log, which 3.4 ignores (etcd-io/etcd#11943).
-            new Step(
+            new Hop(
                     new EtcdVersion(3, 4, 0),
                     new EtcdVersion(3, 5, 3),
                     List.of(
@@ -37,15 +37,15 @@ final class UpgradePath {
             // The member list in the database file can still show promoted members as learners (etcd-io/etcd#19557) and
             // contain removed members (etcd-io/etcd#20967). etcd 3.5.26 and later repair it, and the guide requires
             // 3.5.32.
-            new Step(new EtcdVersion(3, 5, 32), new EtcdVersion(3, 6, 0), List.of()),
-            new Step(new EtcdVersion(3, 6, 11), new EtcdVersion(3, 7, 0), List.of()));
+            new Hop(new EtcdVersion(3, 5, 32), new EtcdVersion(3, 6, 0), List.of()),
+            new Hop(new EtcdVersion(3, 6, 11), new EtcdVersion(3, 7, 0), List.of()));
 
     private UpgradePath() {}
 
     /** Returns the rules for the minor version of {@code target}. */
-    private static Optional<Step> findStep(EtcdVersion target) {
-        return STEPS.stream()
-                .filter(step -> step.minTarget().withoutPatch().equals(target.withoutPatch()))
+    private static Optional<Hop> findHop(EtcdVersion target) {
+        return HOPS.stream()
+                .filter(hop -> hop.minTarget().withoutPatch().equals(target.withoutPatch()))
                 .findFirst();
     }
 
@@ -74,7 +74,7 @@ final class UpgradePath {
                 "Upgrading the last member is the point of no return. The cluster version then changes to "
                         + target.minorVersion() + ", and etcd " + oldest.minorVersion() + " no longer starts.";
         return Stream.concat(
-                        Stream.of(pointOfNoReturn), findStep(target).stream().flatMap(step -> step.notes().stream()))
+                        Stream.of(pointOfNoReturn), findHop(target).stream().flatMap(hop -> hop.notes().stream()))
                 .toList();
     }
 
@@ -84,11 +84,11 @@ final class UpgradePath {
      */
     static GateView check(EtcdVersion target, ClusterView cluster) {
         EtcdVersion oldest = oldestVersion(cluster, target);
-        Step step = findStep(target).orElse(null);
+        Hop hop = findHop(target).orElse(null);
         if (cluster.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
             return fail(
                     "A downgrade is enabled, so the cluster version cannot be upgraded.",
-                    "Finish the downgrade, or cancel it with etcdctl downgrade cancel.");
+                    "Finish the downgrade, or cancel it.");
         }
         if (target.isOlderThan(oldest.withoutPatch())) {
             return fail(
@@ -96,10 +96,10 @@ final class UpgradePath {
                             + " would be a downgrade.",
                     "Follow etcd's downgrade procedure: https://etcd.io/docs/latest/downgrades/");
         }
-        if (step != null && target.isOlderThan(step.minTarget())) {
+        if (hop != null && target.isOlderThan(hop.minTarget())) {
             return fail(
                     "etcd " + target + " has a known defect that can corrupt data.",
-                    "Choose " + step.minTarget() + " or later.");
+                    "Choose " + hop.minTarget() + " or later.");
         }
         if (oldest.isOlderThan(target.withoutPatch())) {
             EtcdVersion next = new EtcdVersion(oldest.major(), oldest.minor() + 1, 0);
@@ -108,14 +108,14 @@ final class UpgradePath {
                         "Upgrading from etcd " + oldest + " to " + target + " would skip a minor version.",
                         "Upgrade to etcd " + next.minorVersion() + " first.");
             }
-            if (step == null) {
+            if (hop == null) {
                 return fail(
                         "This agent has no checks for an upgrade to etcd " + target.minorVersion() + ".",
-                        "Follow etcd's upgrade guide, with etcd-agentctl rolling-restart --hook.");
+                        "Follow etcd's upgrade guide, in a rolling restart with a hook.");
             }
-            if (oldest.isOlderThan(step.minSource())) {
+            if (oldest.isOlderThan(hop.minSource())) {
                 return fail(
-                        "etcd " + target.minorVersion() + " requires " + step.minSource()
+                        "etcd " + target.minorVersion() + " requires " + hop.minSource()
                                 + " or later on every member, but the oldest runs " + oldest + ".",
                         "Upgrade to the latest release of etcd " + oldest.minorVersion() + " first.");
             }

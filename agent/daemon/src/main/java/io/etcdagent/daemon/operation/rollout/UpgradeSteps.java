@@ -15,18 +15,23 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.UpgradeBackup;
 import io.etcdagent.protocol.RolloutView.UpgradeView;
+import io.etcdagent.protocol.Step;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -48,7 +53,7 @@ public final class UpgradeSteps {
 
     private static final Duration BACKUP_TIMEOUT = Duration.ofHours(1);
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
-    private static final NextStep START_IF_DOWN = Steps.START.withPurpose("If etcd is still down afterward");
+    private static final Step START_IF_DOWN = Steps.START.withPurpose("If etcd is still down afterward");
 
     /** A deadline that is reset whenever an upgrade is started or resumed. */
     private record Wait(Rollout.@Nullable Authorization authorization, Deadline deadline) {}
@@ -257,26 +262,32 @@ public final class UpgradeSteps {
             return view;
         }
         String hook = Objects.requireNonNull(view.hook());
-        String reinstall = HookType.RESTART.directory().resolve(hook) + " " + previous;
+        Shell reinstall = new Shell(HookType.RESTART.directory().resolve(hook) + " " + previous);
         List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
-        List<NextStep> steps = new ArrayList<>();
+        List<Step> steps = new ArrayList<>();
         for (RolloutMemberView member : failed) {
-            steps.add(new NextStep("To reinstall " + previous + " if etcd is down (requires root)", reinstall)
+            steps.add(Step.here("To reinstall " + previous + " if etcd is down (requires root)", reinstall)
                     .on(member.name()));
             steps.add(START_IF_DOWN.on(member.name()));
         }
         // Resuming resets a failed member to pending, even if it is still down. A member whose step is running is down
         // intentionally.
         if (failed.isEmpty() && view.membersInState(RolloutMemberState.RUNNING).isEmpty()) {
-            steps.add(new NextStep(
-                    "To reinstall " + previous + " on a host where etcd is down (requires root)", reinstall));
-            steps.add(START_IF_DOWN);
+            steps.add(Step.at(
+                    Place.OPERATOR_CHOOSES,
+                    "To reinstall " + previous + " for a member that is down (requires root)",
+                    reinstall));
+            steps.add(START_IF_DOWN.on(Place.OPERATOR_CHOOSES));
         }
-        steps.add(new NextStep(
+        steps.add(Step.here(
                 "To roll back all members to " + previous,
-                "etcd-agentctl rollout abort && etcd-agentctl upgrade " + previous + " --hook " + hook));
+                Call.of(Call.Kind.ABORT_ROLLOUT),
+                StartRollout.upgrade(previous.toString(), hook, false)));
         return view.toBuilder()
-                .notice(notice.withNext(steps.stream().map(NextStep::optional).toList()))
+                .notice(notice.withNext(steps.stream()
+                        .map(Step::optional)
+                        .map(localEtcd.spelling()::spell)
+                        .toList()))
                 .build();
     }
 }

@@ -205,7 +205,15 @@ class AgentMetricsIT {
                 null,
                 List.of(
                         new CheckView(
-                                "disk-space", CheckState.WARNING, "message", null, null, "percent", "rationale", null),
+                                "disk-space",
+                                CheckState.WARNING,
+                                "message",
+                                null,
+                                null,
+                                "percent",
+                                "rationale",
+                                null,
+                                null),
                         new CheckView(
                                 PendingRestart.CHECK_ID,
                                 CheckState.WARNING,
@@ -214,6 +222,7 @@ class AgentMetricsIT {
                                 null,
                                 "count",
                                 "rationale",
+                                null,
                                 null)),
                 List.of());
     }

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.decision.advice;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.decision.advice.RepairPlanner.Row;
-import io.etcdagent.daemon.decision.advice.RepairPlanner.Selection;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Host;
@@ -38,18 +37,22 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -58,10 +61,13 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
+import io.etcdagent.protocol.Step;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.EnumSet;
 import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -69,6 +75,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -76,11 +83,12 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Plans for every consistent assessment of m1, and evaluates the real gates of each suggested command (S11). */
-final class RepairPlannerTest {
+public final class RepairPlannerTest {
 
     private static final String CTL = "etcd-agentctl ";
     private static final ClusterId REBUILT = new ClusterId(7);
-    private static final ManualCommands COMMANDS = ClusterFixture.MANUAL_COMMANDS;
+    private static final Spelling KUBEADM = new KubeadmSpelling("m1");
+    private static final Spelling UNIT = ClusterFixture.SPELLING;
 
     /** Matches the commands that a host with a static pod refuses or lacks. */
     private static final Pattern NEEDS_UNIT = Pattern.compile(
@@ -139,7 +147,10 @@ final class RepairPlannerTest {
         REFUSING_PEER,
         RESTORED_CLUSTER,
         DIVERGED_VOTER,
-        SHORT_OUTAGE
+        SHORT_OUTAGE,
+        CHANGED_SETTING,
+        CHANGED_UNIT,
+        MOVED_DATA
     }
 
     private record World(
@@ -192,12 +203,16 @@ final class RepairPlannerTest {
                 case SLOW_LEADER ->
                     fixture.finding(Finding.of(Symptom.SLOW_DISK, ClusterFixture.id(2), new Detail.Millis(900)))
                             .readFails(3);
-                case FREQUENT_ELECTIONS -> fixture.finding(Finding.of(Symptom.ELECTIONS, ClusterFixture.id(1), new Detail.Count(5)));
+                case FREQUENT_ELECTIONS ->
+                    fixture.finding(Finding.of(Symptom.ELECTIONS, ClusterFixture.id(1), new Detail.Count(5)));
                 case DIVERGED_VOTER ->
                     fixture.finding(Finding.of(
                             Symptom.DIVERGED,
                             ClusterFixture.id(3),
                             List.of(ClusterFixture.id(1), ClusterFixture.id(2))));
+                case CHANGED_SETTING -> fixture.finding(changed(ConfigItem.setting("max-wals")));
+                case CHANGED_UNIT -> fixture.finding(changed(ConfigItem.UNIT));
+                case MOVED_DATA -> fixture.finding(changed(ConfigItem.setting("data-dir")));
                 case NO_MEMBER_LIST -> fixture.noMemberList();
                 case AGENT_REJECTED -> IntStream.rangeClosed(2, size).forEach(fixture::deniesAccess);
                 case RESTORED_CLUSTER ->
@@ -218,6 +233,10 @@ final class RepairPlannerTest {
             return fixture.unit(unit());
         }
 
+        private static Finding changed(ConfigItem item) {
+            return Finding.of(Symptom.CHANGED, ClusterFixture.id(1)).withClues(Finding.Clues.of(List.of(item)));
+        }
+
         /** Returns the cluster that the last member has rebuilt. */
         ClusterView rebuilt() {
             ClusterFixture fixture = ClusterFixture.withLeader(size, size).inCluster(size, REBUILT);
@@ -228,12 +247,12 @@ final class RepairPlannerTest {
                     .build();
         }
 
-        Host host(ManualCommands commands) {
+        Host host(Spelling spelling) {
             SourcedValue<List<URI>> newUrl =
                     new SourcedValue<>(List.of(URI.create("http://127.0.0.1:2390")), "a test", true);
             return new Host(
-                    new NodeIdentity("m1", "1", commands.unit(), "systemd", commands),
-                    Optional.of(POD_SETTINGS).filter(ignored -> commands.isStaticPod()),
+                    new NodeIdentity("m1", "1", "etcd", "systemd", spelling),
+                    Optional.of(POD_SETTINGS).filter(ignored -> spelling.supervisor() == Supervisor.KUBELET),
                     Optional.of(new RebuildSource(Optional.empty(), 9)),
                     Optional.of(new PeerSettings(newUrl, true, Optional.of(List.of(ClusterFixture.peerUrl(1)))))
                             .filter(ignored -> complication == Complication.CHANGED_PEER_URL),
@@ -241,7 +260,7 @@ final class RepairPlannerTest {
         }
 
         Optional<Remedy> remedy() {
-            List<NextStep> steps = List.of(NextStep.manual("Fix it"));
+            List<Step> steps = List.of(Step.manual("Fix it"));
             return switch (complication) {
                 case BLOCKING_REMEDY -> Optional.of(new Remedy(steps, Remedy.Urgency.BLOCKING));
                 case MINOR_REMEDY, AGENT_REJECTED -> Optional.of(new Remedy(steps, Remedy.Urgency.MINOR));
@@ -300,9 +319,19 @@ final class RepairPlannerTest {
     /** One example of each kind of violation. */
     private final Map<String, String> violations = new TreeMap<>();
 
+    private final Set<String> checkedTexts = new HashSet<>();
     private final Set<Row> rows = EnumSet.noneOf(Row.class);
 
-    private ManualCommands commands = COMMANDS;
+    /** The distinct plans for each platform. */
+    private final Map<Spelling, Set<List<Step>>> plans =
+            Map.of(UNIT, new LinkedHashSet<>(), KUBEADM, new LinkedHashSet<>());
+
+    /** Returns the distinct plans for each platform, for the tests of the client. */
+    public static Map<Spelling, Set<List<Step>>> enumeratePlans() {
+        RepairPlannerTest test = new RepairPlannerTest();
+        test.enumerateSingleTroubles();
+        return test.plans;
+    }
 
     @Test
     void plan_threeMembersWithOneKindOfTrouble_selectsEveryRowAndIsNeverRefused() {
@@ -313,9 +342,7 @@ final class RepairPlannerTest {
     }
 
     @Test
-    void plan_staticPod_hasNoCommandThatNeedsUnitOrCostsQuorum() {
-        commands = ManualCommands.STATIC_POD;
-        enumerateSingleTroubles();
+    void plan_twoMembers_costsNoQuorum() {
         // kubeadm's replacement begins with a stop, which would cost this cluster its quorum.
         enumerate(2, Peers.HEALTHY, Incident.NONE, Complication.NONE);
 
@@ -379,8 +406,8 @@ final class RepairPlannerTest {
                 continue;
             }
             for (Intent intent : Intent.values()) {
-                Assessment state = new Assessment(
-                        world.host(commands),
+                Function<Spelling, Assessment> assess = spelling -> new Assessment(
+                        world.host(spelling),
                         cluster,
                         target,
                         target.find(ClusterFixture.id(1)),
@@ -401,20 +428,18 @@ final class RepairPlannerTest {
                         Optional.empty(),
                         Optional.empty(),
                         List.of());
+                Assessment state = assess.apply(UNIT);
+                Assessment pod = assess.apply(KUBEADM);
                 GatePreview gates =
                         new GatePreview(state, host.observation(), world.preflight(), host.configuredMember());
-                if (commands.isStaticPod()) {
-                    RepairPlanner.plan(state, gates).steps().stream()
-                            .map(NextStep::text)
-                            .filter(step -> NEEDS_UNIT.matcher(step).find()
-                                    || (step.contains("kubeadm join") && world.size() == 2 && world.isListed()))
-                            .forEach(step -> violations.putIfAbsent(step, world + "\n"));
-                    continue;
-                }
-                Selection selection = RepairPlanner.select(state, gates);
-                Plan plan = selection.plan();
-                rows.add(selection.row());
+                Plan plan = RepairPlanner.plan(state, gates);
+                Plan podPlan = RepairPlanner.plan(
+                        pod, new GatePreview(pod, host.observation(), world.preflight(), host.configuredMember()));
+                Objects.requireNonNull(plans.get(UNIT)).add(plan.steps());
+                Objects.requireNonNull(plans.get(KUBEADM)).add(podPlan.steps());
+                rows.add(RepairPlanner.select(state, gates).row());
                 actions.add(plan.action());
+                checkKubeadm(world, plan, podPlan);
                 findViolation(world, state, plan, gatesByCommand)
                         .ifPresent(violation ->
                                 violations.putIfAbsent(violation, world + " " + level + " " + intent + "\n"));
@@ -422,23 +447,40 @@ final class RepairPlannerTest {
         }
     }
 
+    /** Checks that no command needs a unit, and that a member is replaced only where a unit's would be. */
+    private void checkKubeadm(World world, Plan unitPlan, Plan podPlan) {
+        boolean mayReplace = !(world.size() == 2 && world.isListed())
+                && unitPlan.steps().stream()
+                        .limit(1)
+                        .filter(step -> step.place().isHere())
+                        .flatMap(step -> step.operations().stream())
+                        .anyMatch(request -> request.kind().createsNewMember() && !request.dryRun());
+        podPlan.spell(KUBEADM).stream()
+                .map(NextStep::text)
+                .filter(step ->
+                        (checkedTexts.add(step) && NEEDS_UNIT.matcher(step).find())
+                                || (step.contains("kubeadm join") && !mayReplace))
+                .forEach(step -> violations.putIfAbsent(step, world + "\n"));
+    }
+
     private static Optional<String> findViolation(
             World world, Assessment state, Plan plan, Map<String, List<GateView>> gatesByCommand) {
-        if (plan.steps().isEmpty()) {
+        List<NextStep> steps = plan.spell(UNIT);
+        if (steps.isEmpty()) {
             boolean healthy = world.process() == ProcessState.SERVING
                     && (world.peers() == Peers.HEALTHY || world.peers() == Peers.STANDBY_LEARNER)
                     && world.incident() == Incident.NONE
                     && !state.needsNewData();
             return healthy ? Optional.empty() : Optional.of("no row applies");
         }
-        if (plan.steps().stream().skip(1).anyMatch(step -> step.condition() == null)) {
+        if (steps.stream().skip(1).anyMatch(step -> step.condition() == null)) {
             return Optional.of(plan.action() + " has an unconditional alternative");
         }
-        List<String> commands = plan.steps().stream()
-                .map(NextStep::command)
-                .filter(Objects::nonNull)
-                .toList();
-        if (state.examined() && plan.steps().stream().anyMatch(step -> step.equals(NextStep.findCause()))) {
+        List<String> commands =
+                steps.stream().map(NextStep::command).filter(Objects::nonNull).toList();
+        if (state.examined()
+                && steps.stream()
+                        .anyMatch(step -> step.is(Show.CAUSE) && step.where().isHere())) {
             return Optional.of("the next step is to ask this host again");
         }
         if (state.target().quorum() != Quorum.SERVING
@@ -450,7 +492,7 @@ final class RepairPlannerTest {
                                                 || world.complication() == Complication.SHORT_OUTAGE))) {
             return Optional.of("a rebuild is suggested too early, or without a dry run");
         }
-        NextStep step = plan.steps().get(0);
+        NextStep step = steps.get(0);
         String line = String.valueOf(step.command());
         // Without a member list, the operator has to name the cluster.
         if (step.target() != null
@@ -506,7 +548,7 @@ final class RepairPlannerTest {
             case "leave" ->
                 Gate.check(
                         RemovalGates.LEAVE,
-                        new RemovalGates.RemovalContext(target, "m1", host.lock(), host.record(), COMMANDS),
+                        new RemovalGates.RemovalContext(target, "m1", host.lock(), host.record(), UNIT),
                         Set.of());
             case "alarms" -> ClearAlarmGates.check(target, new LockState.Free(), host.record());
             case "join" -> joinGates(world, host, target);
@@ -529,7 +571,7 @@ final class RepairPlannerTest {
                 host.configuredMember().orElseThrow(),
                 host.joinSupport(),
                 new DataContents(data, Optional.empty(), Optional.empty()),
-                COMMANDS);
+                UNIT);
         // The join attributes this host's ports to the local etcd rather than to the listed member.
         ClusterView joined = target.toBuilder()
                 .observations(target.observations().stream()
@@ -572,7 +614,7 @@ final class RepairPlannerTest {
                         new RebuildGates.Lag(OptionalLong.of(9), 9),
                         new RebuildGates.WalState.Backlog(0),
                         Optional.empty(),
-                        COMMANDS),
+                        UNIT),
                 Set.of());
     }
 }

@@ -38,7 +38,14 @@ final class UniqueWritesTest {
 
     private final ClusterFixture cluster = ClusterFixture.withFailedLocalMember(3)
             .unit(Optional.of(new UnitState(
-                    UnitState.ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0)));
+                    UnitState.ActiveState.INACTIVE,
+                    "dead",
+                    Optional.empty(),
+                    Optional.empty(),
+                    0,
+                    ServiceResult.SUCCESS,
+                    0,
+                    0)));
     private Optional<RebuildRecord> rebuild = Optional.empty();
     private long reachedIndex;
     private OptionalLong clusterRevision = OptionalLong.empty();

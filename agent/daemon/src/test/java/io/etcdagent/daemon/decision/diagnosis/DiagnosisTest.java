@@ -101,8 +101,8 @@ final class DiagnosisTest {
     private static final String CONFIGURING_LINE = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
     private static final String LOADING_DATA_LINE = "{\"level\":\"info\",\"msg\":\"starting an etcd server\"}";
     private static final String SERVER_START_LINE = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
-    private static final UnitState RUNNING_UNIT =
-            new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, ServiceResult.SUCCESS, 0, 0);
+    private static final UnitState RUNNING_UNIT = new UnitState(
+            ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, ServiceResult.SUCCESS, 0, 0);
     private static final UnitState STOPPED_UNIT = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
 
     @Test
@@ -146,7 +146,8 @@ final class DiagnosisTest {
 
     private static EvidenceFixture unresponsive(ActiveState state, Duration uptime) {
         Optional<Instant> since = Optional.of(EvidenceFixture.NOW.minus(uptime));
-        return EvidenceFixture.down(3, new UnitState(state, "running", Optional.of("run"), since, 7, ServiceResult.SUCCESS, 0, 0));
+        return EvidenceFixture.down(
+                3, new UnitState(state, "running", Optional.of("run"), since, 7, ServiceResult.SUCCESS, 0, 0));
     }
 
     private static EvidenceFixture failingReads(Duration uptime) {

@@ -331,7 +331,14 @@ final class DiskReaderTest {
         return EvidenceFixture.down(
                 3,
                 new UnitState(
-                        ActiveState.FAILED, "failed", Optional.of("run"), Optional.of(time), 0, ServiceResult.EXIT_CODE, 1, 0));
+                        ActiveState.FAILED,
+                        "failed",
+                        Optional.of("run"),
+                        Optional.of(time),
+                        0,
+                        ServiceResult.EXIT_CODE,
+                        1,
+                        0));
     }
 
     private static String logLine(String level, Instant time, String error) {

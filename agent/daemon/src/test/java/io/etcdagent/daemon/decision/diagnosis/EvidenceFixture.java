@@ -13,7 +13,6 @@ import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -26,6 +25,9 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
@@ -67,7 +69,7 @@ public final class EvidenceFixture {
             "initial-advertise-peer-urls",
             ClusterFixture.peerUrl(1).toString()));
     private UniqueWrites uniqueWrites = UniqueWrites.NONE;
-    private ManualCommands commands = ManualCommands.systemd("etcd.service");
+    private Spelling spelling = new UnitSpelling("etcd.service");
     private Intent intent = Intent.NONE;
     private PreflightReport preflight = PreflightReport.PASSED;
     private List<String> currentLog = List.of();
@@ -80,8 +82,7 @@ public final class EvidenceFixture {
     /** Returns the steps that a health report or a refusal gives for the cluster. */
     public static List<NextStep> planFor(ClusterFixture cluster) {
         return Diagnosis.recommend(new EvidenceFixture(cluster).diskUnknown().evidence(), false)
-                .plan()
-                .steps();
+                .nextSteps();
     }
 
     public static EvidenceFixture of(int size) {
@@ -89,7 +90,7 @@ public final class EvidenceFixture {
     }
 
     /** Returns a fixture in which m1 keeps exiting with the given status. */
-    static EvidenceFixture crashLooping(int size, int status) {
+    public static EvidenceFixture crashLooping(int size, int status) {
         return down(
                 size, unit(ActiveState.ACTIVATING, "auto-restart", status == 0 ? "success" : "exit-code", status, 7));
     }
@@ -102,7 +103,15 @@ public final class EvidenceFixture {
     }
 
     static UnitState unit(ActiveState state, String subState, String result, int status, int restarts) {
-        return new UnitState(state, subState, Optional.of("run"), Optional.of(NOW), 0, ServiceResult.parse(result), status, restarts);
+        return new UnitState(
+                state,
+                subState,
+                Optional.of("run"),
+                Optional.of(NOW),
+                0,
+                ServiceResult.parse(result),
+                status,
+                restarts);
     }
 
     static DiskEvidence disk(DirectoryState state, int segments, OptionalLong snapshot, long free) {
@@ -131,7 +140,7 @@ public final class EvidenceFixture {
         return disk(state, 0, OptionalLong.empty(), AMPLE_FREE_BYTES);
     }
 
-    EvidenceFixture cluster(Consumer<ClusterFixture> change) {
+    public EvidenceFixture cluster(Consumer<ClusterFixture> change) {
         change.accept(cluster);
         return this;
     }
@@ -178,9 +187,28 @@ public final class EvidenceFixture {
                 false));
     }
 
-    EvidenceFixture uniqueWrites(UniqueWrites.Level level) {
+    public EvidenceFixture uniqueWrites(UniqueWrites.Level level) {
         uniqueWrites = new UniqueWrites(level, "Evidence.");
         return this;
+    }
+
+    /** Gives m1 intact files whose database records the alarm CORRUPT. */
+    EvidenceFixture storedCorruptAlarm() {
+        return disk(new DiskEvidence(
+                DATA,
+                DirectoryState.NOT_EMPTY,
+                DATA.resolve("member/wal"),
+                1,
+                true,
+                OptionalLong.empty(),
+                OptionalLong.of(AMPLE_FREE_BYTES),
+                Optional.empty(),
+                Optional.empty(),
+                OptionalLong.empty(),
+                Optional.empty(),
+                PRESENT,
+                false,
+                true));
     }
 
     EvidenceFixture diskUnknown() {
@@ -232,19 +260,18 @@ public final class EvidenceFixture {
     }
 
     EvidenceFixture staticPod(NextStart.Pod pod) {
-        commands = ManualCommands.STATIC_POD;
+        spelling = new KubeadmSpelling("host1");
         preflight = new PreflightReport(List.of(), Optional.empty(), Optional.of(pod));
         return this;
     }
 
     EvidenceFixture changed(ConfigItem item) {
-        cluster.finding(
-                Finding.of(Symptom.CHANGED, ClusterFixture.id(1)).withClues(Finding.Clues.of(List.of(item))));
+        cluster.finding(Finding.of(Symptom.CHANGED, ClusterFixture.id(1)).withClues(Finding.Clues.of(List.of(item))));
         return this;
     }
 
-    List<NextStep> steps() {
-        return Diagnosis.recommend(evidence(), true).plan().steps();
+    public List<NextStep> steps() {
+        return Diagnosis.recommend(evidence(), true).nextSteps();
     }
 
     public Assessment assess() {
@@ -253,7 +280,7 @@ public final class EvidenceFixture {
 
     Evidence evidence() {
         return new Evidence(
-                new NodeIdentity("host1", "1", "etcd.service", "systemd", commands),
+                new NodeIdentity("host1", "1", "etcd.service", "systemd", spelling),
                 new HealthObservation(
                         cluster.cluster().toBuilder()
                                 .marks(new Marks(marks, Map.of()))

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -111,13 +112,14 @@ final class FailureCatalogTest {
         Evidence evidence = EvidenceFixture.of(3).evidence();
         Stream.concat(
                         Stream.of(
-                                failure.description(),
-                                Objects.requireNonNullElse(failure.explanation(), ""),
-                                failure.warning()),
+                                        failure.description(),
+                                        Objects.requireNonNullElse(failure.explanation(), ""),
+                                        failure.warning())
+                                .map(evidence::expand),
                         failure.advice().stream()
                                 .flatMap(advice -> advice.steps(evidence).stream())
+                                .map(ClusterFixture.SPELLING::spell)
                                 .map(NextStep::text))
-                .map(evidence::expand)
                 .forEach(text -> assertFalse(text.matches(".*[{}].*"), text));
     }
 

@@ -82,7 +82,7 @@ final class FaultyCluster implements AutoCloseable {
                 "test",
                 faultyMember.unit().name(),
                 "child-process",
-                faultyMember.unit().manualCommands());
+                faultyMember.unit().spelling());
         faultyMember.stop();
     }
 

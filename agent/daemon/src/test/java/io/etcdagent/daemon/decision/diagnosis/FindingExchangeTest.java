@@ -47,7 +47,11 @@ class FindingExchangeTest {
             new Sample(Symptom.CRASHING, 3, "oom-kill", new Detail.Exits(3, ServiceResult.OOM_KILL)),
             new Sample(Symptom.CRASHED, 1, "", new Detail.Exits(1, ServiceResult.NONE)),
             new Sample(Symptom.REJECTS_CONNECTIONS, 9, "not-tls", new Detail.Rejections(9, Rejection.NOT_TLS)),
-            new Sample(Symptom.FAILING_REQUESTS, 20, "Put-NotFound", new Detail.FailedRequests(20, new RequestFailure("Put", "NotFound"))));
+            new Sample(
+                    Symptom.FAILING_REQUESTS,
+                    20,
+                    "Put-NotFound",
+                    new Detail.FailedRequests(20, new RequestFailure("Put", "NotFound"))));
 
     static final List<Sample> FORGED = List.of(
             new Sample(Symptom.DOWN, 7, "added-later", new Detail.None()),

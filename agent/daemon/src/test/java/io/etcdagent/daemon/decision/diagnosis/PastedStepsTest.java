@@ -4,17 +4,23 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import io.etcdagent.testkit.Commands;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -29,7 +35,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 final class PastedStepsTest {
 
     private static final NextStart.Pod POD = new NextStart.Pod(
-            ManualCommands.MANIFEST, "", "", Path.of("/var/lib/etcd-agent/last-good-manifest.yaml"), List.of());
+            KubeadmSpelling.MANIFEST, "", "", Path.of("/var/lib/etcd-agent/last-good-manifest.yaml"), List.of());
 
     @TempDir
     private Path root;
@@ -103,6 +109,26 @@ final class PastedStepsTest {
         return EvidenceFixture.down(
                         3, EvidenceFixture.unit(ActiveState.INACTIVE, StaticPod.NO_MANIFEST, "success", 0, 0))
                 .staticPod(pod);
+    }
+
+    @Test
+    void suspectData_kubeadm_getsNoReplacementInPlaceOfDryRun() {
+        EvidenceFixture suspect = EvidenceFixture.crashLooping(3, 1).storedCorruptAlarm();
+        assertEquals("etcd-agentctl recover --dry-run", suspect.steps().get(0).command());
+
+        List<NextStep> steps = suspect.staticPod(POD).steps();
+
+        assertTrue(steps.stream().allMatch(step -> step.command() == null), steps::toString);
+    }
+
+    @Test
+    void mixedVersions_kubeadm_linksToGuideInsteadOfUpgrade() {
+        List<Step> steps = FindingSteps.alignVersions(
+                ClusterFixture.of(3).version(2, "3.6.1").cluster(), Optional.empty());
+
+        assertEquals(
+                "To bring all members to one version, follow " + Runbook.KUBEADM,
+                NextStep.join(new KubeadmSpelling("host1").spell(steps)));
     }
 
     @Test

@@ -5,11 +5,14 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import java.util.List;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
@@ -41,7 +44,11 @@ class DiskSpaceGateTest {
         assertEquals(
                 passes,
                 DiskSpaceGate.checkForAlarmClearing(
-                                cluster.observation(id(1)).orElseThrow(), false, freeBytes, "etcdctl")
+                                cluster.observation(id(1)).orElseThrow(),
+                                false,
+                                freeBytes,
+                                EtcdctlCommand.of(List.of(), Optional.empty()),
+                                ClusterFixture.SPELLING)
                         .passed());
     }
 
@@ -62,8 +69,12 @@ class DiskSpaceGateTest {
 
         assertFalse(DiskSpaceGate.checkLocalMember(cluster, unknown, Set.of()).passed());
         assertTrue(DiskSpaceGate.checkLocalMember(cluster, unknown, OVERRIDE).passed());
-        assertFalse(
-                DiskSpaceGate.checkForAlarmClearing(cluster.observation(id(2)).orElseThrow(), false, unknown, "etcdctl")
-                        .passed());
+        assertFalse(DiskSpaceGate.checkForAlarmClearing(
+                        cluster.observation(id(2)).orElseThrow(),
+                        false,
+                        unknown,
+                        EtcdctlCommand.of(List.of(), Optional.empty()),
+                        ClusterFixture.SPELLING)
+                .passed());
     }
 }

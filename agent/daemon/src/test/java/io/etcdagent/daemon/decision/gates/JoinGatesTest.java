@@ -157,7 +157,7 @@ final class JoinGatesTest {
                 ClusterFixture.configured(name, Optional.empty(), url),
                 new JoinSupport.Supported(Path.of("/usr/bin/etcd")),
                 data,
-                ClusterFixture.MANUAL_COMMANDS);
+                ClusterFixture.SPELLING);
         JoinContext context = new JoinContext(
                 host,
                 cluster.cluster(),

@@ -47,7 +47,11 @@ class PeerConnectivityGateTest {
     @Test
     void check_publishedFinding_hasNoEffect() {
         assertTrue(allowsStop(ClusterFixture.of(3)
-                .finding(Finding.of(Symptom.UNREACHABLE, id(2), List.of(id(1), id(3)), new Detail.Port(2380, /* client= */ false))
+                .finding(Finding.of(
+                                Symptom.UNREACHABLE,
+                                id(2),
+                                List.of(id(1), id(3)),
+                                new Detail.Port(2380, /* client= */ false))
                         .from(new Finding.Source(Optional.of(Duration.ZERO), false)))));
     }
 

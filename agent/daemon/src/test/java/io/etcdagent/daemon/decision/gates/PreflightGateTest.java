@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.decision.nextstart.StartSafety;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
@@ -30,8 +31,8 @@ final class PreflightGateTest {
         PreflightReport report = new PreflightReport(List.of(new PreflightFinding(kind, "Problem.", "Remedy")));
 
         for (GateView gate : List.of(
-                PreflightGate.checkRestart(report, Set.of()),
-                PreflightGate.checkStart(StartSafety.judge(report, Optional.empty())))) {
+                PreflightGate.checkRestart(report, Set.of(), ClusterFixture.SPELLING),
+                PreflightGate.checkStart(StartSafety.judge(report, Optional.empty()), ClusterFixture.SPELLING))) {
             assertTrue(gate.passed());
             assertEquals(skipped, gate.wasSkipped());
             // Other gates are stored in etcd, where an older agent must find no new field.
@@ -53,15 +54,21 @@ final class PreflightGateTest {
                 .toList());
         Set<GateId> overrides = Set.of(GateId.PREFLIGHT);
 
-        assertEquals(passes, PreflightGate.checkRestart(report, Set.of()).passed());
-        assertEquals(restarts, PreflightGate.checkRestart(report, overrides).passed());
+        assertEquals(
+                passes,
+                PreflightGate.checkRestart(report, Set.of(), ClusterFixture.SPELLING)
+                        .passed());
         assertEquals(
                 restarts,
-                PreflightGate.checkStart(StartSafety.judge(report, Optional.empty()))
+                PreflightGate.checkRestart(report, overrides, ClusterFixture.SPELLING)
+                        .passed());
+        assertEquals(
+                restarts,
+                PreflightGate.checkStart(StartSafety.judge(report, Optional.empty()), ClusterFixture.SPELLING)
                         .passed());
         assertEquals(
                 recovers,
-                PreflightGate.checkReplacement(report, OperationKind.RECOVER, overrides)
+                PreflightGate.checkReplacement(report, OperationKind.RECOVER, overrides, ClusterFixture.SPELLING)
                         .passed());
     }
 }

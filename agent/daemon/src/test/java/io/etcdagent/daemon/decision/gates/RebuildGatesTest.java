@@ -77,7 +77,7 @@ class RebuildGatesTest {
                 lag,
                 wal,
                 corruption,
-                ClusterFixture.MANUAL_COMMANDS);
+                ClusterFixture.SPELLING);
     }
 
     private List<GateView> failedGates(Set<GateId> overrides) {
@@ -163,7 +163,8 @@ class RebuildGatesTest {
             UnitState.ActiveState state, String result, int steps) {
         wal = new WalState.Backlog(28);
         local = new LocalState(false, OptionalLong.of(41));
-        cluster.unit(Optional.of(new UnitState(state, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.parse(result), 0, 0)));
+        cluster.unit(Optional.of(new UnitState(
+                state, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.parse(result), 0, 0)));
 
         assertEquals(steps, assertLoss("local", "lost").next().size());
     }

@@ -54,8 +54,8 @@ class RecoverGatesTest extends AbstractGatesTest {
 
     private static Optional<UnitState> unit(ActiveState state, int restarts) {
         String subState = state == ActiveState.ACTIVE ? "running" : "dead";
-        return Optional.of(
-                new UnitState(state, subState, Optional.of("run-2"), Optional.empty(), 42, ServiceResult.EXIT_CODE, 2, restarts));
+        return Optional.of(new UnitState(
+                state, subState, Optional.of("run-2"), Optional.empty(), 42, ServiceResult.EXIT_CODE, 2, restarts));
     }
 
     /** Returns the settings of m1 with the peer URL of the given member. */

@@ -8,10 +8,10 @@ import static org.junit.jupiter.params.provider.Arguments.arguments;
 
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.GateId;
@@ -131,12 +131,15 @@ final class RemovalGatesTest {
         Optional<ConfiguredMember> m2 =
                 Optional.of(ClusterFixture.configured("m2", Optional.empty(), ClusterFixture.peerUrl(2)));
 
-        assertTrue(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(1)), Set.of())
-                .passed());
-        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(2)), Set.of())
-                .passed());
-        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m2, Optional.empty(), Set.of())
-                .passed());
+        assertTrue(
+                RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(1)), Set.of(), ClusterFixture.SPELLING)
+                        .passed());
+        assertFalse(
+                RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(2)), Set.of(), ClusterFixture.SPELLING)
+                        .passed());
+        assertFalse(
+                RemovalGates.checkSameMember(cluster, id(1), m2, Optional.empty(), Set.of(), ClusterFixture.SPELLING)
+                        .passed());
     }
 
     @Test
@@ -146,7 +149,12 @@ final class RemovalGatesTest {
                 .observation();
 
         assertFalse(RemovalGates.checkSameMember(
-                        observation, id(1), Optional.empty(), Optional.of(id(1)), Set.of(GateId.SAME_MEMBER))
+                        observation,
+                        id(1),
+                        Optional.empty(),
+                        Optional.of(id(1)),
+                        Set.of(GateId.SAME_MEMBER),
+                        ClusterFixture.SPELLING)
                 .passed());
     }
 
@@ -157,7 +165,8 @@ final class RemovalGatesTest {
         Optional<ConfiguredMember> configured =
                 Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
 
-        assertTrue(RemovalGates.checkSameMember(cluster, id(1), configured, Optional.of(id(1)), Set.of())
+        assertTrue(RemovalGates.checkSameMember(
+                        cluster, id(1), configured, Optional.of(id(1)), Set.of(), ClusterFixture.SPELLING)
                 .passed());
     }
 
@@ -165,7 +174,7 @@ final class RemovalGatesTest {
             List<Gate<RemovalContext>> gates, ClusterFixture cluster, String member, Set<GateId> overrides) {
         GateInput inputs = cluster.stopContext();
         RemovalContext context = new RemovalContext(
-                cluster.cluster(), member, inputs.lock(), inputs.record(), ManualCommands.systemd("etcd.service"));
+                cluster.cluster(), member, inputs.lock(), inputs.record(), new UnitSpelling("etcd.service"));
         return GateNames.join(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));
     }
 }

@@ -168,7 +168,7 @@ class StartGatesTest extends AbstractGatesTest {
                 expectation,
                 settle,
                 overrides,
-                ClusterFixture.MANUAL_COMMANDS,
+                ClusterFixture.SPELLING,
                 () -> nanos);
     }
 

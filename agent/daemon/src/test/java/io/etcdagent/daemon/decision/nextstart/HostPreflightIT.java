@@ -35,6 +35,7 @@ import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.testing.TrustingLauncher;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.Systemctl;
@@ -335,7 +336,10 @@ final class HostPreflightIT {
                 .check(view);
 
         assertEquals(offered, report.pod().orElseThrow().restorable(), report::toString);
-        assertEquals(offered, PreflightReport.remedies(report.findings()).contains("last-good-manifest"));
+        assertEquals(
+                offered,
+                NextStep.join(ClusterFixture.SPELLING.spell(PreflightReport.steps(report.findings())))
+                        .contains("last-good-manifest"));
     }
 
     @Test
@@ -627,7 +631,9 @@ final class HostPreflightIT {
         Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxrwx---"));
         command = Files.createSymbolicLink(directory.resolve("etcd"), Path.of(ETCD)) + " --no-such-flag";
         assertFindings(NOT_CHECKED);
-        assertTrue(PreflightReport.remedies(check(view).findings()).contains("root-owned copy"));
+        assertTrue(NextStep.join(ClusterFixture.SPELLING.spell(
+                        PreflightReport.steps(check(view).findings())))
+                .contains("root-owned copy"));
 
         command += " --cert-file missing.pem --key-file missing.pem";
         variables.put("ETCD_LISTEN_CLIENT_URLS", "https://127.0.0.1:2379");
@@ -743,8 +749,10 @@ final class HostPreflightIT {
 
         assertFindings(Kind.HOST_COMMAND_UNUSABLE);
         assertMessageContains(stub.startsWith("echo") ? "but the cluster runs" : copy.toString());
-        assertTrue(PreflightGate.checkRestart(check(view), Set.of()).passed());
-        assertFalse(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of(GateId.PREFLIGHT))
+        assertTrue(PreflightGate.checkRestart(check(view), Set.of(), ClusterFixture.SPELLING)
+                .passed());
+        assertFalse(PreflightGate.checkReplacement(
+                        check(view), OperationKind.RECOVER, Set.of(GateId.PREFLIGHT), ClusterFixture.SPELLING)
                 .passed());
     }
 
@@ -898,8 +906,9 @@ final class HostPreflightIT {
         Path loop = directory.resolve("loop");
         variables.put("ETCD_DATA_DIR", Files.createSymbolicLink(loop, loop).toString());
 
-        assertFalse(PreflightGate.checkRestart(check(view), Set.of()).passed());
-        assertTrue(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of())
+        assertFalse(PreflightGate.checkRestart(check(view), Set.of(), ClusterFixture.SPELLING)
+                .passed());
+        assertTrue(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of(), ClusterFixture.SPELLING)
                 .passed());
     }
 
@@ -918,8 +927,9 @@ final class HostPreflightIT {
     void check_forceNewCluster_blocksRecovery() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
 
-        assertFalse(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of())
-                .passed());
+        assertFalse(
+                PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of(), ClusterFixture.SPELLING)
+                        .passed());
     }
 
     @Test

@@ -162,16 +162,14 @@ final class PendingRestartCheckTest {
         assertTrue(result.reasons().get(0).contains(subject.toString()), result::toString);
         assertEquals(
                 CheckState.WARNING,
-                result.toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
-                        .state());
+                result.toView(ClusterFixture.SPELLING, PreflightReport.PASSED).state());
     }
 
     private void assertUnknown() throws IOException {
         PendingRestart result = check();
         assertEquals(
                 CheckState.UNKNOWN,
-                result.toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
-                        .state(),
+                result.toView(ClusterFixture.SPELLING, PreflightReport.PASSED).state(),
                 result::toString);
     }
 
@@ -290,8 +288,7 @@ final class PendingRestartCheckTest {
         assertTrue(check().error().isPresent());
         assertEquals(
                 CheckState.WARNING,
-                check().toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
-                        .state());
+                check().toView(ClusterFixture.SPELLING, PreflightReport.PASSED).state());
 
         unitProperties = "DropInPaths=" + dropIn;
         assertPending("definition");
@@ -302,13 +299,13 @@ final class PendingRestartCheckTest {
         unitProperties = "NeedDaemonReload=yes";
         start();
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
+        assertTrue(String.valueOf(check().toView(ClusterFixture.SPELLING, PreflightReport.PASSED)
                         .remedy())
                 .endsWith("systemctl daemon-reload"));
 
         unitProperties = "";
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView(ClusterFixture.MANUAL_COMMANDS, PreflightReport.PASSED)
+        assertTrue(String.valueOf(check().toView(ClusterFixture.SPELLING, PreflightReport.PASSED)
                         .remedy())
                 .endsWith("--if-required"));
     }

@@ -22,7 +22,8 @@ class PreflightFindingTest {
 
     @Test
     void findConcerned_settings_returnsThoseThatAreSet() {
-        assertEquals(List.of("name"), finding.concerning(List.of("name", "wal-dir")).findConcerned(settings));
+        assertEquals(
+                List.of("name"), finding.concerning(List.of("name", "wal-dir")).findConcerned(settings));
     }
 
     @Test

@@ -28,7 +28,9 @@ final class PreflightMonitorTest {
         assertEquals(
                 expected,
                 PreflightMonitor.toView(
-                                new PreflightReport(List.of(new PreflightFinding(kind, "", ""))), cluster.cluster())
+                                new PreflightReport(List.of(new PreflightFinding(kind, "", ""))),
+                                cluster.cluster(),
+                                ClusterFixture.SPELLING)
                         .state());
     }
 }

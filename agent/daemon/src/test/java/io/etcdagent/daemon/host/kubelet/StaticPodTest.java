@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.systemd.Journalctl.Entry;
 import java.io.IOException;
@@ -34,6 +35,7 @@ final class StaticPodTest {
                 directory.resolve("etcd.yaml"),
                 directory.resolve("pods"),
                 new EtcdProcesses(directory.resolve("proc")),
+                new KubeadmSpelling("host1"),
                 new FakeTime(() -> 0, () -> NOW));
     }
 

@@ -2,6 +2,16 @@ package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.host.systemd.DetachedProcesses.ProcessRef;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -94,14 +104,29 @@ public final class ChildProcessUnit implements EtcdUnit {
     }
 
     @Override
-    public ManualCommands manualCommands() {
-        return new ManualCommands(
-                "etcd",
-                "etcd-agentctl health",
-                "tail -n 50 " + logFile,
-                "etcd-agent --check-config",
-                "etcd-agentctl start",
-                "etcd-agentctl stop");
+    public Spelling spelling() {
+        UnitSpelling unit = new UnitSpelling("etcd");
+        Map<Action, Action> withoutSystemd = Map.of(
+                Control.STATUS, Show.PROGRESS,
+                Control.LOG, new Action.Shell("tail -n 50 " + logFile),
+                Control.SETTINGS, ControlAgent.CHECK_CONFIG,
+                Control.STOP, Operate.STOP);
+        return new Spelling() {
+            @Override
+            public Supervisor supervisor() {
+                return unit.supervisor();
+            }
+
+            @Override
+            public NextStep spell(Step step) {
+                return unit.spell(
+                        step.place().isHere()
+                                ? step.withActions(step.actions().stream()
+                                        .map(action -> withoutSystemd.getOrDefault(action, action))
+                                        .toList())
+                                : step);
+            }
+        };
     }
 
     /** {@inheritDoc} Emulates the states of a systemd service. */
@@ -109,7 +134,8 @@ public final class ChildProcessUnit implements EtcdUnit {
     public UnitState state() throws UnitException {
         Optional<ProcessRef> current = process;
         if (current.isEmpty()) {
-            return new UnitState(ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
+            return new UnitState(
+                    ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
         }
         ProcessRef latest = current.get();
         Optional<String> invocation = Optional.of(latest.id());
@@ -131,11 +157,13 @@ public final class ChildProcessUnit implements EtcdUnit {
         }
         int exitStatus = latest.exitStatus().orElse(-1);
         if (stopRequested || exitStatus == 0) {
-            return new UnitState(ActiveState.INACTIVE, "dead", invocation, Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
+            return new UnitState(
+                    ActiveState.INACTIVE, "dead", invocation, Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
         }
         String result = exitStatus < 0 ? "unknown" : exitStatus > 128 ? "signal" : "exit-code";
         int status = exitStatus > 128 ? exitStatus - 128 : exitStatus;
-        return new UnitState(ActiveState.FAILED, "failed", invocation, Optional.empty(), 0, ServiceResult.parse(result), status, 0);
+        return new UnitState(
+                ActiveState.FAILED, "failed", invocation, Optional.empty(), 0, ServiceResult.parse(result), status, 0);
     }
 
     @Override

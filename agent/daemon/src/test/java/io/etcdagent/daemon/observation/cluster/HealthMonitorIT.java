@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -14,6 +13,7 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.Await;
@@ -283,8 +283,8 @@ class HealthMonitorIT {
     }
 
     private HealthMonitor monitor(TestObserver observer, EtcdUnit unit, Duration interval) {
-        NodeIdentity identity = new NodeIdentity(
-                "host1", "test", "etcd.service", "child-process", ManualCommands.systemd("etcd.service"));
+        NodeIdentity identity =
+                new NodeIdentity("host1", "test", "etcd.service", "child-process", new UnitSpelling("etcd.service"));
         return new HealthMonitor(
                 observer.probe(),
                 unit,
@@ -316,6 +316,14 @@ class HealthMonitorIT {
                         ServiceResult.SUCCESS,
                         0,
                         0)
-                : new UnitState(ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, ServiceResult.SUCCESS, 0, 0);
+                : new UnitState(
+                        ActiveState.INACTIVE,
+                        "dead",
+                        Optional.empty(),
+                        Optional.empty(),
+                        0,
+                        ServiceResult.SUCCESS,
+                        0,
+                        0);
     }
 }

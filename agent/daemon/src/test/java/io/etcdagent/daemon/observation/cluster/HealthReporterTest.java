@@ -12,11 +12,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
@@ -44,7 +44,7 @@ class HealthReporterTest {
     private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
     private static final Duration RECENT_AGE = Duration.ofSeconds(1);
     private static final NodeIdentity NODE =
-            new NodeIdentity("host1", "0.1.0", "etcd.service", "systemd", ManualCommands.systemd("etcd.service"));
+            new NodeIdentity("host1", "0.1.0", "etcd.service", "systemd", new UnitSpelling("etcd.service"));
 
     private final HealthReporter reporter = new HealthReporter(NODE, Duration.ofSeconds(30));
 
@@ -165,6 +165,18 @@ class HealthReporterTest {
     }
 
     @Test
+    void report_mixedVersions_hasNoCommandInItsReason() {
+        List<String> reasons = reporter.cluster(
+                        threeMembers().version(2, "3.6.1").cluster(), AdditionalReasons.NONE)
+                .reasons();
+
+        assertEquals(
+                List.of(false),
+                reasons.stream().map(reason -> reason.contains("etcd-agentctl")).toList(),
+                reasons::toString);
+    }
+
+    @Test
     void report_healthyCluster_hasNoReasons() {
         HealthReport report = reporter.report(threeMembers().observation(), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(HEALTHY, report.cluster().verdict());
@@ -239,11 +251,11 @@ class HealthReporterTest {
 
     @Test
     void report_localProblem_affectsOnlyNodeVerdict() {
-        UnitState failed =
-                new UnitState(ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, ServiceResult.EXIT_CODE, 1, 0);
+        UnitState failed = new UnitState(
+                ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, ServiceResult.EXIT_CODE, 1, 0);
         assertNode(
                 DEGRADED,
-                "etcd.service has failed (Result: exit-code). See: journalctl -u etcd.service -n 50",
+                "etcd.service has failed (Result: exit-code).",
                 threeMembers().unit(Optional.of(failed)));
         assertNode(
                 DEGRADED,

@@ -70,7 +70,7 @@ class RecentEventsTest {
     }
 
     private static Optional<UnitState> unit(ActiveState state, String subState, String result, int restarts) {
-        return Optional.of(
-                new UnitState(state, subState, Optional.of("run"), Optional.empty(), 0, ServiceResult.parse(result), 0, restarts));
+        return Optional.of(new UnitState(
+                state, subState, Optional.of("run"), Optional.empty(), 0, ServiceResult.parse(result), 0, restarts));
     }
 }

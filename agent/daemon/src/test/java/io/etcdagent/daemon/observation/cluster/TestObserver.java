@@ -3,11 +3,11 @@ package io.etcdagent.daemon.observation.cluster;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdHttp;
 import io.etcdagent.daemon.etcd.client.Network;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.testkit.Await;
@@ -70,11 +70,7 @@ public final class TestObserver implements AutoCloseable {
     static HealthReport report(ClusterView view) {
         return new HealthReporter(
                         new NodeIdentity(
-                                "host1",
-                                "test",
-                                "etcd.service",
-                                "child-process",
-                                ManualCommands.systemd("etcd.service")),
+                                "host1", "test", "etcd.service", "child-process", new UnitSpelling("etcd.service")),
                         Duration.ofSeconds(30))
                 .report(
                         new HealthObservation(

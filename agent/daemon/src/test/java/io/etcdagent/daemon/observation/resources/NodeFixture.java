@@ -2,11 +2,11 @@ package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.client.CertificateInfo;
-import io.etcdagent.daemon.host.systemd.ManualCommands;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.Sample;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
+import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.nio.file.Path;
@@ -189,7 +189,7 @@ final class NodeFixture {
                         measured ? Optional.of(measurements()) : Optional.empty(),
                         age,
                         NOW,
-                        ManualCommands.systemd("etcd"))
+                        new UnitSpelling("etcd"))
                 .views();
     }
 

@@ -51,7 +51,11 @@ class VitalsTest {
                 OptionalDouble.empty(),
                 false,
                 new EtcdMetrics.Load(
-                        slowRequests, cpuSeconds, 900, inactivePeers, Map.of(new RequestFailure("Put", "NotFound"), failedPuts))));
+                        slowRequests,
+                        cpuSeconds,
+                        900,
+                        inactivePeers,
+                        Map.of(new RequestFailure("Put", "NotFound"), failedPuts))));
     }
 
     private List<Symptom> symptoms(long memoryLimit) {

@@ -143,7 +143,14 @@ final class RollbackDetectorFixture implements AutoCloseable {
         UnitState.ActiveState active =
                 member.isRunning() ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE;
         return new UnitState(
-                active, "running", Optional.of("pid" + member.pid()), Optional.empty(), member.pid(), ServiceResult.SUCCESS, 0, 0);
+                active,
+                "running",
+                Optional.of("pid" + member.pid()),
+                Optional.empty(),
+                member.pid(),
+                ServiceResult.SUCCESS,
+                0,
+                0);
     }
 
     private List<String> log() {

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.operation.maintenance.DefragmentOperation.DefragmentOutcome;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import java.util.Optional;
@@ -36,7 +37,7 @@ class DefragmentOutcomeTest {
                         .filter(size -> state == OperationState.SUCCEEDED)
                         .map(size -> new DbSizeChange(40_960, size)),
                 outcome.dbSizeChange());
-        String message = outcome.notice("m1").text();
+        String message = outcome.notice("m1", ClusterFixture.SPELLING).text();
         assertTrue(message.contains(expectedText), message);
     }
 }

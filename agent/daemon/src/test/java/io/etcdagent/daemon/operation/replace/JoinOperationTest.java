@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import org.junit.jupiter.api.Test;
@@ -17,7 +18,7 @@ class JoinOperationTest {
     void removalFailed_afterSuccessfulJoin_reportsFailureInSummary() {
         OperationResult joined = OperationResult.of(OperationState.SUCCEEDED, Notice.of("m4 has joined."));
 
-        OperationResult result = JoinOperation.removalFailed(joined, REPLACED, "timeout");
+        OperationResult result = JoinOperation.removalFailed(joined, REPLACED, "timeout", ClusterFixture.SPELLING);
 
         assertEquals(OperationState.FAILED, result.state());
         assertTrue(result.notice().summary().contains(REPLACED.label()), result.message());
@@ -28,7 +29,8 @@ class JoinOperationTest {
     void removalFailed_afterDataMismatch_keepsMismatchInSummary() {
         OperationResult mismatch = OperationResult.of(OperationState.FAILED, Notice.of("The data of m4 differs."));
 
-        OperationResult result = JoinOperation.removalFailed(mismatch, REPLACED, "not verified");
+        OperationResult result =
+                JoinOperation.removalFailed(mismatch, REPLACED, "not verified", ClusterFixture.SPELLING);
 
         assertEquals(mismatch.notice().summary(), result.notice().summary());
         assertTrue(result.message().contains(REPLACED.label()), result.message());

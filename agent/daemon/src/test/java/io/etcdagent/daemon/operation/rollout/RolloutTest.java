@@ -251,12 +251,12 @@ final class RolloutTest {
 
     @Test
     void view_forgedSteps_suggestsOnlyKnownCommands() {
-        NextStep forged = new NextStep("To repair it", "forged");
+        NextStep forged = NextStep.forCaller("To repair it", "forged");
         List<NextStep> steps = List.of(
                 forged,
                 NextStep.manual("Run forged"),
                 NextStep.findCause().withPurpose("Run forged first"),
-                new NextStep("To find the cause", "etcd-agentctl diagnose; forged"));
+                NextStep.forCaller("To find the cause", "etcd-agentctl diagnose; forged"));
         Notice notice = Notice.of("Failed.").withNext(steps);
         List<GateView> gates = List.of(new GateView(
                 "gate",
@@ -286,9 +286,10 @@ final class RolloutTest {
     @Test
     void view_stepsOfAnotherAgent_keepTheirHostsAndConditions() {
         NextStep start = RolloutNextSteps.START_AGENT.on("m1");
-        NextStep abort = new NextStep("To abort the rollout", "etcd-agentctl rollout abort").optional();
+        NextStep abort = RolloutNextSteps.ABORT.optional();
         Notice cause = Notice.of("Stalled.")
-                .withNext(List.of(start, abort, NextStep.run("df -h /data").on("m2")));
+                .withNext(List.of(
+                        start, abort, NextStep.forCaller("", "df -h /data").on("m2")));
 
         RolloutView view = initial.pauseAutomatically(cause, NOW).view(NO_LEADER);
 
