@@ -22,10 +22,10 @@ public record AgentView(
         @Nullable String clusterKeyId,
         @Nullable Map<String, String> settings) {
 
-    /** {@code on} or {@code off}. */
+    /** The setting that says whether the guard is enabled: {@code on} or {@code off}. */
     public static final String GUARD = "guard";
 
-    /** A duration such as {@code 1h}, or {@code off}. */
+    /** The setting for the time between backups: a duration such as {@code 1h}, or {@code off}. */
     public static final String BACKUP_INTERVAL = "backup-interval";
 
     public Optional<String> setting(String name) {

@@ -13,7 +13,7 @@ public final class Durations {
     private static final Map<String, Integer> MILLIS_PER_UNIT =
             Map.of("ms", 1, "m", 60_000, "h", 3_600_000, "d", 86_400_000);
 
-    /** Keeps deadlines in nanoseconds far from an overflow. */
+    /** The longest accepted duration. It keeps deadlines in nanoseconds far from an overflow. */
     private static final Duration MAX_DURATION = Duration.ofDays(9999);
 
     private Durations() {}

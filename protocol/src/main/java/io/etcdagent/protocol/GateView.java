@@ -148,7 +148,7 @@ public record GateView(
 
         public static final String OVERRIDE = "--override";
 
-        /** Has only a placeholder, because the operator must type the names. */
+        /** The option that accepts a loss. Its value is a placeholder, because the operator must type the names. */
         public static final RetryOption ACCEPT_LOSS = new RetryOption("--accept-loss", "MEMBERS");
 
         public static RetryOption override(GateId gate) {

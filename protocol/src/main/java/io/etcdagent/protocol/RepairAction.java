@@ -3,13 +3,13 @@ package io.etcdagent.protocol;
 /** What a plan does next. Its {@link NextStep}s say how, and on which host. */
 public enum RepairAction implements WireEnum {
     NONE,
-    /** An agent is at work. */
+    /** Wait, because an agent is at work. */
     WAIT,
-    /** The evidence or the next step is on another host, or on a disk that has not been read yet. */
+    /** Look further: the evidence or the next step is on another host, or on a disk that has not been read yet. */
     DIAGNOSE,
-    /** The agent has no operation for this: settings, certificates, disks and the network are the operator's. */
+    /** Repair by hand what the agent has no operation for: settings, certificates, disks and the network. */
     FIX_MANUALLY,
-    /** Two histories exist, and only the operator can decide which one to keep. */
+    /** Choose which of two histories to keep, which only the operator can decide. */
     CHOOSE_CLUSTER,
     START,
     STOP,

@@ -45,7 +45,7 @@ public final class Routes {
 
     public static final String JSON = "application/json";
 
-    /** One JSON document per line. Empty lines are heartbeats. */
+    /** The media type of streams, with one JSON document per line. Empty lines are heartbeats. */
     public static final String JSON_LINES = "application/x-ndjson";
 
     public static final String OCTET_STREAM = "application/octet-stream";

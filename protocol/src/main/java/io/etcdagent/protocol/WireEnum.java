@@ -7,7 +7,7 @@ import java.util.stream.Stream;
 /** An enum whose constants have the same name in JSON, query parameters and user-facing text. */
 public interface WireEnum {
 
-    /** Implemented by {@link Enum#name()}. */
+    /** Returns the constant's Java name. Implemented by {@link Enum#name()}. */
     String name();
 
     /** Returns the name in kebab case. */

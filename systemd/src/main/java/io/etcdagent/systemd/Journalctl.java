@@ -23,13 +23,13 @@ public final class Journalctl {
     /** The maximum number of entries that a follower reads per call. */
     static final int PAGE_SIZE = 1000;
 
-    /** Limits the time for reading a tail. A single entry can have megabytes, and any number of lines. */
+    /** The most bytes read for a tail, to limit the time. One entry can have megabytes, and any number of lines. */
     private static final int MAX_TAIL_BYTES = 4 << 20;
 
     private static final String INVOCATION_FILTER = "_SYSTEMD_INVOCATION_ID=";
     private static final String CURSOR_PREFIX = "-- cursor: ";
 
-    /** The time, the host and the program. The further lines of an entry are indented. */
+    /** Matches the start of an entry: the time, the host and the program. Its further lines are indented. */
     private static final Pattern ENTRY_HEADER = Pattern.compile("(\\d{1,12})\\.\\d+ \\S+ \\S+: ");
 
     private final String program;

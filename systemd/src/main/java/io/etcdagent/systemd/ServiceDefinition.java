@@ -67,10 +67,10 @@ public record ServiceDefinition(
     private static final Pattern COMMAND = Pattern.compile(" argv\\[\\]=(.*?) ; (?:ignore_errors|flags)=");
     private static final Pattern FILE = Pattern.compile("(.*) \\(ignore_errors=(yes|no)\\)");
 
-    /** systemctl double-quotes and C-escapes an assignment that contains a space, quote, backslash or dollar sign. */
+    /** Matches an assignment. systemctl quotes and C-escapes one with a space, quote, backslash or dollar sign. */
     private static final Pattern ASSIGNMENT = Pattern.compile("\"((?:[^\"\\\\]++|\\\\.)*+)\"|[^ ]+");
 
-    /** Control character escapes are not decoded, because no etcd setting contains them. */
+    /** Matches a backslash escape. Those of control characters are not decoded, as no etcd setting contains them. */
     private static final Pattern ESCAPED = Pattern.compile("\\\\(.)");
 
     /**

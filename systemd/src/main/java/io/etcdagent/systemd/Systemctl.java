@@ -15,7 +15,7 @@ import java.util.stream.Stream;
  */
 public final class Systemctl {
 
-    /** Repairs a helper that is stopped, or that was set up for another user or unit. */
+    /** The command that repairs a helper that is stopped, or that was set up for another user or unit. */
     public static final String HELPER_REPAIR_COMMAND =
             "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent-helper.socket etcd-agent";
 

@@ -1,4 +1,7 @@
-/** Wrappers for {@code systemctl} and {@code journalctl}, with a timeout on every call. */
+/**
+ * Wrappers for {@code systemctl}, {@code journalctl} and the helper that changes the state of units as root. Every call
+ * has a timeout.
+ */
 @NullMarked
 package io.etcdagent.systemd;
 

@@ -14,7 +14,7 @@ final class Backoff {
 
     private static final Duration MIN_DELAY = Duration.ofMillis(500);
 
-    /** Stays below the rule of {@code ufw limit}, which rejects the sixth connection in 30 seconds (ufw(8)). */
+    /** The longest delay. It avoids {@code ufw limit}, which rejects the sixth connection in 30 seconds (ufw(8)). */
     private static final Duration MAX_DELAY = Duration.ofSeconds(16);
 
     private Duration delay = MIN_DELAY;

@@ -39,7 +39,7 @@ final class CommandRestart {
 
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
-    /** A gate may fail briefly after the previous member has restarted. A rollout waits as long. */
+    /** How long to wait for gates, which may fail briefly after the previous restart. A rollout waits as long. */
     private static final Duration GATE_TIMEOUT = Duration.ofSeconds(60);
 
     private final EtcdAgentCtl ctl;
@@ -141,7 +141,7 @@ final class CommandRestart {
         }
     }
 
-    /** The leader may have changed since the last member. */
+    /** Returns the next host, leaving the leader for last. It asks each time, because the leader may change. */
     private static AgentHost chooseNext(List<AgentHost> remaining, Survey survey) throws AgentException {
         if (remaining.size() == 1) {
             return remaining.get(0);
@@ -216,7 +216,7 @@ final class CommandRestart {
                 .skipped();
     }
 
-    /** Applies what the command has changed after etcd's early start. It waits for its turn like the first stop. */
+    /** Restarts etcd once more, in turn, because it has started too early and may lack the command's changes. */
     private ExitCode restartAgain(AgentHost host, NodeHealth node)
             throws AgentException, CommandException, InterruptedException {
         terminal.printError("It may not have the command's changes yet, so it is restarted once more.");
@@ -278,7 +278,10 @@ final class CommandRestart {
         }
     }
 
-    /** Without a quorum, these gates fail too. */
+    /**
+     * Returns whether other maintenance caused the refusal. Only root causes count, because these gates also fail
+     * without a quorum.
+     */
     private static boolean isContended(OperationView refusal) {
         return GateView.rootCauses(refusal.gates()).stream()
                 .anyMatch(gate ->
@@ -299,7 +302,10 @@ final class CommandRestart {
         }
     }
 
-    /** The maintenance of this member does not end by itself, and is a reason for the agent to refuse. */
+    /**
+     * Describes the maintenance or the lock holder to wait for, if any. This member's own maintenance does not count:
+     * it does not end by itself, and the agent refuses because of it.
+     */
     private static Optional<String> findPredecessor(AgentHost host, NodeHealth node) throws AgentException {
         LockView lock;
         try {

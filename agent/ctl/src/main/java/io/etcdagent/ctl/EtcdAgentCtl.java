@@ -80,7 +80,7 @@ final class EtcdAgentCtl {
     private final int columns;
     private final String searchPath;
 
-    /** Created lazily, because help and the offline commands do not need an agent. */
+    /** The selected agents. Created lazily, because help and the offline commands do not need an agent. */
     private @Nullable List<AgentHost> hosts;
 
     /** The agent of a command that asks only one. It is chosen once. */
@@ -208,7 +208,7 @@ final class EtcdAgentCtl {
                 .anyMatch(file -> Files.isRegularFile(file) && Files.isExecutable(file));
     }
 
-    /** From now on, a signal ends the process only once the command has ended and its result is printed. */
+    /** Makes a signal end the process only once the command has ended and its result is printed. */
     Interruption delayExit() {
         interruption = new Interruption();
         return interruption;

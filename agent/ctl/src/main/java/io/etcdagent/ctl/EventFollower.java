@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class EventFollower<T extends Record> {
 
-    /** Long enough for the agent's host to reboot. */
+    /** How long to keep trying to reach the agent: long enough for its host to reboot. */
     static final Duration RECONNECT_TIMEOUT = Duration.ofMinutes(10);
 
     private static final int NOT_FOUND = 404;
@@ -86,7 +86,7 @@ final class EventFollower<T extends Record> {
         }
     }
 
-    /** For a caller that handles an interruption itself. */
+    /** Passes each event to the listener and returns the last one. The caller handles an interruption itself. */
     T follow(Consumer<T> listener) throws AgentException, CommandException, InterruptedException {
         while (true) {
             Optional<T> lastEvent = readEvents(listener);

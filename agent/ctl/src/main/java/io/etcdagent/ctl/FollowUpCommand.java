@@ -116,7 +116,7 @@ final class FollowUpCommand {
         return setOption("--host", AgentHost.joinAddresses(hosts));
     }
 
-    /** A loss cannot be accepted by pasting. */
+    /** Returns the command without {@code --accept-loss}, so that a loss cannot be accepted by pasting. */
     FollowUpCommand withoutConsent() {
         return removeOption(RetryOption.ACCEPT_LOSS.option());
     }

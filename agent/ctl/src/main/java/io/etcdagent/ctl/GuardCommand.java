@@ -19,7 +19,10 @@ import picocli.CommandLine.Option;
         footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl reboot-lock guard --job restart"})
 final class GuardCommand implements Subcommand {
 
-    /** A guard that was started before a package upgrade runs the new binary, so the command line must not change. */
+    /**
+     * The hidden parent command. The command line must not change, because a guard that was started before a package
+     * upgrade runs the new binary.
+     */
     @Command(
             name = "reboot-lock",
             hidden = true,

@@ -67,7 +67,7 @@ final class HealthCommands {
             }
         }
 
-        /** An agent that does not respond, and a second cluster, make the result at least degraded. */
+        /** Prints the health as all listed agents see it. A silent agent or a second cluster degrades the result. */
         private ExitCode askAll(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             Survey survey = Survey.of(ctl.hosts());
             Map<AgentHost, HealthReport> reports = survey.reports();
@@ -118,7 +118,7 @@ final class HealthCommands {
             return ctl.print(ctl.agent().members(), MembersCommand::format);
         }
 
-        /** An agent before 0.3.0 registers no settings. */
+        /** Formats the agents' settings as a table. Agents before 0.3.0 register none, and are left out. */
         private static List<String> formatAgentSettings(MembersView view) {
             List<AgentView> agents = Objects.requireNonNullElse(view.agents(), List.<AgentView>of()).stream()
                     .filter(agent -> agent.settings() != null)

@@ -166,7 +166,7 @@ final class HealthScreen {
         return table.lines();
     }
 
-    /** A member that serves is not shown as healthy beside a problem that is about it. */
+    /** Returns whether the member serves but a problem is about it, so that it must not be shown as healthy. */
     private boolean isImpaired(MemberHealth member) {
         return member.verdict() == MemberVerdict.HEALTHY
                 && reasons.stream()
@@ -174,7 +174,10 @@ final class HealthScreen {
                                 && reason.memberIds().contains(member.id()));
     }
 
-    /** A critical check is among the reasons, and a diagnosis includes what the preflight has found. */
+    /**
+     * Adds the checks that warn, or all checks in the detailed view. The short view avoids repetition: a critical check
+     * is among the reasons, and a diagnosis includes what the preflight has found.
+     */
     private void addChecks() {
         List<CheckView> checks = report.checks().stream()
                 .filter(check -> detail || check.state() == CheckState.WARNING)

@@ -109,7 +109,7 @@ final class HealthSummary {
                 .toList();
     }
 
-    /** What a host says of itself replaces what the witness has seen or heard of it. */
+    /** Merges the reasons of all hosts. What a host says of itself replaces what the witness reports about it. */
     private List<Reason> mergeReasons() {
         HealthReport base = witness.getValue();
         List<Reason> general = new ArrayList<>(base.reasons());

@@ -36,7 +36,7 @@ final class KeyPrinter {
 
     private static final int MAX_LEASE_KEYS_SHOWN = 3;
 
-    /** Applies separately to leases with and without keys, because some clients create a lease for every write. */
+    /** The most leases listed with keys, and again without keys. Some clients create a lease for every write. */
     private static final int MAX_LEASES_SHOWN = 20;
 
     /** The lease count at which a grouped summary is added, because the listed leases are no longer representative. */

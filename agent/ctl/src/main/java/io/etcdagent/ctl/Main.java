@@ -203,7 +203,7 @@ public final class Main {
                 .setParameterExceptionHandler((e, arguments) -> report(e));
     }
 
-    /** The command of an operation has the name of its kind, except that a restore is a rebuild. */
+    /** Adds the gates that can be overridden to the help of the command, if it starts an operation. */
     private static void listOverridableGates(String name, CommandLine command) {
         for (OperationKind kind : OperationKind.values()) {
             if (kind.wireName().equals(name.equals("restore") ? "rebuild" : name)
@@ -338,7 +338,7 @@ public final class Main {
                 .toList();
     }
 
-    /** A slip adds, drops or replaces a letter, or swaps two. */
+    /** Returns whether the word is the command with one letter added, dropped or replaced, or with two swapped. */
     private static boolean isOneSlipAway(String word, String command) {
         int start = Arrays.mismatch(word.toCharArray(), command.toCharArray());
         String typed = word.substring(Math.max(0, start));

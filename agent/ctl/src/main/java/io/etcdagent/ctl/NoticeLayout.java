@@ -113,7 +113,7 @@ final class NoticeLayout {
         return formatNextSteps(steps, Integer.MAX_VALUE);
     }
 
-    /** Also breaks long lines. A command is never broken, so that it can be pasted. */
+    /** Formats the steps and breaks long lines. A command is never broken, so that it can be pasted. */
     static List<String> formatNextSteps(List<NextStep> steps, int columns) {
         Map<String, NextStep> distinct = new LinkedHashMap<>();
         steps.forEach(step -> distinct.putIfAbsent(step.text(), step));

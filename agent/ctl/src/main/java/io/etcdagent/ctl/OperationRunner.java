@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
 /** Starts operations on one host, and prints their progress and their result. */
 final class OperationRunner {
 
-    /** The start timeout of etcd-agent.service. */
+    /** How long to wait for a restarting agent. It equals the start timeout of etcd-agent.service. */
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
 
     private final EtcdAgentCtl ctl;
@@ -210,7 +210,7 @@ final class OperationRunner {
         return submit(request, AGENT_RESTART_TIMEOUT, false);
     }
 
-    /** Also waits for an agent that cannot be reached or is busy, because the step must not be left out. */
+    /** Submits a request that must not be left out, waiting even for an agent that is unreachable or busy. */
     OperationView submitPatiently(OperationRequest request, Duration timeout)
             throws AgentException, CommandException, InterruptedException {
         return submit(request, timeout, true);

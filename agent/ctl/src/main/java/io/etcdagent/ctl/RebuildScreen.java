@@ -41,7 +41,7 @@ final class RebuildScreen implements Operator {
 
     private static final String UNCHANGED = " Nothing was changed.";
 
-    /** A place that the agent's sandbox shows, unlike /tmp, /home and /root. */
+    /** Where the operator is told to copy a backup. The agent's sandbox hides /tmp, /home and /root. */
     private static final String COPY_PATH = "/var/lib/etcd-agent/restore.db";
 
     private final EtcdAgentCtl ctl;
@@ -49,7 +49,7 @@ final class RebuildScreen implements Operator {
     private final OperationRequest request;
     private final List<AgentHost> hosts;
 
-    /** "restore" or "rebuild". */
+    /** What messages call the procedure: "restore" or "rebuild". */
     private final String noun;
 
     private @Nullable InterruptHook reminder;
@@ -404,7 +404,7 @@ final class RebuildScreen implements Operator {
         return ctl.steps(hosts.get(0)).command(hosts, arguments);
     }
 
-    /** With JSON, standard output has only the events of the operations. */
+    /** Prints the lines. With JSON they go to standard error, so that standard output has only the events. */
     private void print(List<String> lines) {
         lines.forEach(ctl.isJson() ? terminal::printError : terminal::print);
     }

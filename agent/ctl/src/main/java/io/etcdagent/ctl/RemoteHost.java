@@ -18,14 +18,14 @@ import org.jspecify.annotations.Nullable;
 /** A {@link Host} that is reached over SSH or TLS. */
 final class RemoteHost implements Host {
 
-    /** Covers a restart of the agent. It is short, because the cluster may be down while one host is awaited. */
+    /** How long to wait for the agent: enough for its restart, but short, because the cluster may be down. */
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
     private final EtcdAgentCtl ctl;
     private final AgentHost host;
     private final OperationRunner runner;
 
-    /** Has the answer to the first health check, which has logged in to all hosts at once. Null once that is used. */
+    /** The result of the first health check, which has logged in to all hosts at once. Null once it is used. */
     private @Nullable Survey survey;
 
     RemoteHost(EtcdAgentCtl ctl, AgentHost host, Survey survey) {

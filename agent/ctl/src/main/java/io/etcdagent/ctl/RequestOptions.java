@@ -53,7 +53,7 @@ final class RequestOptions {
         }
     }
 
-    /** Every command that changes something has this option, so that scripts need not know which ones ask. */
+    /** The {@code --yes} option. Every command that changes something has it, so scripts need not know which ask. */
     static final class YesOption {
 
         @Option(

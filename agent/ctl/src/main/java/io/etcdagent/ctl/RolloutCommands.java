@@ -376,7 +376,7 @@ final class RolloutCommands {
         return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    /** The output of a hook is not in etcd, so only the agent of a failed member has it, and decides who may read it. */
+    /** Prints the hook's output for each failed member. Only its agent has that, and decides who may read it. */
     private static void printHookOutput(EtcdAgentCtl ctl, RolloutView rollout) throws CommandException {
         for (RolloutMemberView member : rollout.hook() == null
                 ? List.<RolloutMemberView>of()

@@ -1,7 +1,6 @@
 /**
- * The command line client, {@code etcd-agentctl}. {@link Main} registers the commands. Each is a {@link Subcommand}
- * that calls the agent through {@link EtcdAgentCtl} and prints the response. {@link NoticeLayout} lays out all results
- * and errors.
+ * The commands of the client, {@code etcd-agentctl}, and the layout of their output. Each is a {@link Subcommand} that
+ * {@link Main} registers and that reaches the agent and the terminal through {@link EtcdAgentCtl}.
  */
 @NullMarked
 package io.etcdagent.ctl;

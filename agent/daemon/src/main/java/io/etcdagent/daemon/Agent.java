@@ -387,8 +387,9 @@ public final class Agent implements AutoCloseable {
     }
 
     /**
-     * Forgets a missing volume only if the member is healthy without it, which shows that its data was moved. An etcd
-     * that has started on the bare mount point may serve too, but a fresh health check detects that as a rollback.
+     * Records the volumes that hold etcd's data. A missing volume is forgotten only if the member is healthy without
+     * it, which shows that its data was moved. An etcd that has started on the bare mount point may serve too, but a
+     * fresh health check detects that as a rollback.
      */
     private void rememberVolumes() {
         settings()
@@ -641,7 +642,7 @@ public final class Agent implements AutoCloseable {
         return configTracker.current().member();
     }
 
-    /** Asks systemd, because the settings of the next start apply as soon as etcd is down. */
+    /** Reads etcd's settings anew from systemd, because those of the next start apply as soon as etcd is down. */
     private Optional<LocalMember> discoverSettings() {
         return platform.discover(config.deployment()).member().or(config::member);
     }
@@ -654,7 +655,7 @@ public final class Agent implements AutoCloseable {
         return platform.readNextStart(config.deployment());
     }
 
-    /** Omits an address that this host no longer has, because another host may be using it. */
+    /** Returns etcd's listen URLs, except at addresses that this host no longer has, which another may be using. */
     private List<URI> listenUrls() {
         AgentConfig current = configTracker.current();
         List<URI> urls = current.member()

@@ -50,7 +50,7 @@ final class Daemon implements AutoCloseable {
     private final Agent agent;
     private final List<Route> routes;
 
-    /** Empty unless the agent runs under systemd. */
+    /** The reporter to systemd's watchdog, or empty unless the agent runs under systemd. */
     private final Optional<Watchdog> watchdog;
 
     // Set by start(), and read by request threads and the shutdown hook.

@@ -45,7 +45,10 @@ public final class Main {
     private static final int EXIT_FAILURE = 1;
     private static final int EXIT_USAGE = 2;
 
-    /** EX_CONFIG in sysexits(3). A runtime that crashes or runs out of memory exits with 1, 3, 99 or a signal. */
+    /**
+     * The exit status that forbids starting etcd: EX_CONFIG in sysexits(3). A runtime that crashes or runs out of
+     * memory exits with 1, 3, 99 or a signal instead.
+     */
     private static final int EXIT_UNSAFE_START = 78;
 
     private static final String HELP = """

@@ -191,7 +191,7 @@ public class Platform {
         return problems;
     }
 
-    /** Only a rejection is a problem of the settings. etcd may just be down, or have no quorum. */
+    /** Returns why the agent cannot read its keys. Only a rejection is blocking, because etcd may just be down. */
     final Optional<ConfigProblem> checkConnection(AgentConfig config) {
         try (ThreadPools threads = new ThreadPools();
                 EtcdConnections connections = threads.connect(
@@ -218,8 +218,8 @@ public class Platform {
     }
 
     /**
-     * Called once at startup, before the first health check. The default implementation does nothing, because systemd
-     * starts etcd at boot.
+     * Prepares etcd's unit, once, before the first health check. The default implementation does nothing, because
+     * systemd starts etcd at boot.
      */
     void initializeUnit(EtcdUnit unit, OperationStore operationStore) throws UnitException {}
 

@@ -8,12 +8,12 @@ import java.util.function.Consumer;
 /** Counts distinct corruptions and reports the first few. A severely truncated file can have thousands. */
 public final class CorruptionCollector implements Consumer<Corruption> {
 
-    /** Limits memory use to about 2 MiB, because the agent checks backups with a small heap. */
+    /** The most corruptions that are counted. They take about 2 MiB; the agent checks backups with a small heap. */
     static final int MAX_COUNT = 10_000;
 
     private static final int MAX_RETAINED = 20;
 
-    /** Deduplicates reports, because the same corrupt page may be read several times. */
+    /** The distinct corruptions so far. The same corrupt page may be read several times. */
     private final Set<Corruption> corruptions = new LinkedHashSet<>();
 
     @Override

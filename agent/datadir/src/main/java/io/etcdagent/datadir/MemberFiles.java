@@ -21,7 +21,7 @@ import java.util.regex.Pattern;
  */
 public record MemberFiles(Path wal, Path snap) {
 
-    /** A segment is named after its sequence number and first index. etcd ignores files with other names. */
+    /** Matches the name of a WAL segment: its sequence number and first index. etcd ignores other files. */
     private static final Pattern SEGMENT_NAME = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.wal");
 
     /**

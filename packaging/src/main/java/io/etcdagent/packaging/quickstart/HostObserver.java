@@ -46,7 +46,7 @@ final class HostObserver {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final int WRITERS = 4;
 
-    /** Keeps the load low, because many hosts share this machine. */
+    /** The pause between writes. It keeps the load low, because many hosts share this machine. */
     private static final Duration WRITE_INTERVAL = Duration.ofMillis(50);
 
     private HostObserver() {}

@@ -10,7 +10,7 @@ import java.util.regex.Pattern;
  */
 public record AgentAddress(String host, int port) {
 
-    /** etcd's default peer port plus 10. */
+    /** The agent's default port, which is etcd's default peer port plus 10. */
     public static final int DEFAULT_PORT = 2390;
 
     private static final int MAX_PORT = 65535;

@@ -46,10 +46,10 @@ public final class AgentClient {
     private static final int MAX_RESPONSE_BYTES = 8 << 20;
     private static final int MAX_EVENT_BYTES = 1 << 20;
 
-    /** An unavailable node responds with this status and a complete health report. */
+    /** The status with which an unavailable node sends its complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
 
-    /** Added to the timeout of a diagnosis and of a rollout with a hook, for which every agent checks its host. */
+    /** The extra time for a diagnosis, and for a rollout with a hook, for which every agent checks its host. */
     private static final Duration WAL_READ_TIMEOUT = Duration.ofMinutes(1);
 
     private static final byte[] NO_BODY = {};

@@ -30,7 +30,7 @@ final class Connection implements AutoCloseable {
     private InputStream in;
     private OutputStream out;
 
-    /** A {@link System#nanoTime} value. Compare by subtraction, because it may overflow. */
+    /** The {@link System#nanoTime} at which the connection is closed. Compare by subtraction, as it may overflow. */
     private long deadline;
 
     private boolean timedOut;

@@ -15,7 +15,7 @@ import java.util.Optional;
  */
 public final class DataStream implements AutoCloseable {
 
-    /** Large enough for a line that contains the largest value an agent reads from etcd, base64-encoded. */
+    /** The size limit of a line. It fits the largest value that an agent reads from etcd, base64-encoded. */
     private static final int MAX_LINE_BYTES = 8 << 20;
 
     private final Exchange exchange;

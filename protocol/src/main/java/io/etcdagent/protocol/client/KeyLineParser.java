@@ -17,13 +17,13 @@ import java.util.Optional;
  */
 final class KeyLineParser {
 
-    /** Any number with this many digits fits in a long. */
+    /** The most digits that are accepted in a number, so that it always fits in a long. */
     private static final int MAX_DIGITS = 18;
 
     private final byte[] line;
     private int position;
 
-    /** False after the first deviation from the expected format, which invalidates all parsed values. */
+    /** Whether the line has had the expected format so far. If not, all parsed values are invalid. */
     private boolean matches = true;
 
     private KeyLineParser(byte[] line) {

@@ -16,7 +16,8 @@ import org.jspecify.annotations.Nullable;
 final class SshLogin {
 
     /**
-     * The master runs in the background, where Ctrl-C does not reach it. It ends by itself if this process is killed.
+     * The ssh options that share a login through a master process. The master runs in the background, where Ctrl-C does
+     * not reach it, and ends by itself if this process is killed.
      */
     private static final List<String> MASTER_OPTIONS = List.of(
             "-oControlMaster=auto", "-oControlPersist=1h", "-oServerAliveInterval=10", "-oServerAliveCountMax=3");

@@ -24,11 +24,17 @@ public final class SshTransport extends Transport {
 
     public static final String SCHEME = "ssh://";
 
-    /** ssh passes both names to a shell in a ProxyCommand, so neither may have a special character or look like an option. */
+    /**
+     * Matches a destination's user, host and port. ssh passes both names to a shell in a ProxyCommand, so neither may
+     * have a special character or look like an option.
+     */
     private static final Pattern DESTINATION = Pattern.compile(
             SCHEME + "(?:(\\w[\\w.@-]*)@)?(?:\\[([0-9A-Fa-f:.]+)]|(\\w[\\w.-]*))(?::([1-9][0-9]{0,4}))?");
 
-    /** The login shell need not be a POSIX shell. A sudo that refuses has read no input. */
+    /**
+     * The command that runs the bridge, as root if sudo allows it. It calls sh, because the login shell need not be a
+     * POSIX shell. The fallback is safe, because a sudo that refuses has read no input.
+     */
     private static final String REMOTE_COMMAND = "sh -c '[ $(id -u) = 0 ] || { sudo -n etcd-agentctl "
             + StdioBridge.COMMAND + " 2>/dev/null && exit; }; exec etcd-agentctl " + StdioBridge.COMMAND + "'";
 
@@ -44,7 +50,7 @@ public final class SshTransport extends Transport {
     private static final Pattern REJECTION =
             Pattern.compile("Permission denied|Host key|[Aa]uthentication|etcd-agentctl|not available");
 
-    /** Only one ssh at a time can prompt on the terminal of this process. */
+    /** The lock that lets only one ssh at a time prompt on the terminal of this process. */
     private static final Object TERMINAL = new Object();
 
     private static final int MAX_GREETING_BYTES = 64 * 1024;
@@ -169,7 +175,7 @@ public final class SshTransport extends Transport {
                 new IOException(connection.hasTimedOut() ? "the login timed out" : cause));
     }
 
-    /** Skips whatever the remote user's startup files print. */
+    /** Reads the status in the bridge's greeting, if any. Skips whatever the remote user's startup files print. */
     private static Optional<String> readStatus(InputStream in) {
         StringBuilder line = new StringBuilder();
         try {

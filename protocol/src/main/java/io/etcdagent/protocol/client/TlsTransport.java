@@ -97,7 +97,7 @@ public final class TlsTransport extends Transport {
         return Reason.TLS_HANDSHAKE_FAILED;
     }
 
-    /** On JDK 17, a failed write to a SocketChannel throws a plain IOException rather than a SocketException. */
+    /** Returns whether the peer reset the connection. On JDK 17, a failed channel write is a plain IOException. */
     private static boolean isConnectionReset(Throwable failure) {
         return failure instanceof SocketException || failure.getClass() == IOException.class;
     }

@@ -1,8 +1,7 @@
 /**
- * A blocking HTTP client for the agent API.
- *
- * <p>The entry point is {@link AgentClient}. For each call, a {@link Transport} opens a {@link Connection} over a Unix
- * socket, TLS or SSH, and an {@link Exchange} sends the request and parses the response with Apache HttpCore.
+ * A blocking HTTP client for the agent API, whose entry point is {@link AgentClient}. For each call, a
+ * {@link Transport} opens a {@link Connection} over a Unix socket, TLS or SSH, and an {@link Exchange} sends the
+ * request and parses the response.
  */
 @NullMarked
 package io.etcdagent.protocol.client;

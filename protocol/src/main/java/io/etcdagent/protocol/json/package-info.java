@@ -1,4 +1,4 @@
-/** JSON serialization of protocol messages. */
+/** JSON serialization of protocol messages. The messages themselves belong in the parent package. */
 @NullMarked
 package io.etcdagent.protocol.json;
 

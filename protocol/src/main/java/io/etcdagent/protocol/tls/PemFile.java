@@ -44,7 +44,7 @@ public record PemFile(Path path, ContentReader reader, UnaryOperator<String> acc
     private static final Pattern PRIVATE_KEY_BLOCK =
             Pattern.compile("-----BEGIN ((?:[A-Z]+ )?)PRIVATE KEY-----(.*?)-----END", Pattern.DOTALL);
 
-    /** etcd ignores these blocks in a certificate file, but the JDK would try to parse them as certificates. */
+    /** Matches the key and parameter blocks that etcd ignores in a certificate file, but the JDK would parse. */
     private static final Pattern NON_CERTIFICATE_BLOCK =
             Pattern.compile("-----BEGIN [A-Z ]*(?:PRIVATE KEY|PARAMETERS)-----.*?-----END [^-]+-----", Pattern.DOTALL);
 
@@ -116,7 +116,7 @@ public record PemFile(Path path, ContentReader reader, UnaryOperator<String> acc
         }
     }
 
-    /** Tries each algorithm in turn, because the JDK does not infer it from the PKCS#8 structure. */
+    /** Decodes a PKCS#8 key by trying each algorithm in turn, because the JDK does not infer it. */
     private static PrivateKey decode(byte[] pkcs8, String... algorithms) throws GeneralSecurityException {
         for (int i = 0; ; i++) {
             try {

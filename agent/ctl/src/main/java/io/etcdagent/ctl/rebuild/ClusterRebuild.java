@@ -45,7 +45,7 @@ public final class ClusterRebuild {
 
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
-    /** How often the source is asked whether its cluster serves. Without a quorum, each answer takes seconds too. */
+    /** How many times the source is asked whether its cluster serves. Without a quorum, each answer takes seconds. */
     private static final int MAX_QUORUM_POLLS = 30;
 
     private final List<Host> hosts;

@@ -43,7 +43,7 @@ public final class Differences {
     private static final String QUOTA = "quota-backend-bytes";
     private static final String CLUSTER_KEY = "cluster-key";
 
-    /** With etcd's defaults, in milliseconds. */
+    /** The timeout settings to compare, with etcd's defaults in milliseconds. */
     private static final Map<String, String> TIMEOUTS = Map.of("heartbeat-interval", "100", "election-timeout", "1000");
 
     /** How each setting is named in a message, in the order of the message. */

@@ -41,19 +41,19 @@ public final class HealthApi implements AgentApi.Health {
     private static final Logger log = LoggerFactory.getLogger(HealthApi.class);
     static final NextStep CHECK_HEALTH = NextStep.here("To check the cluster", Show.CAUSE);
 
-    /** Longer than a health check with unreachable members, but shorter than the client's request timeout. */
+    /** How long to wait for a fresh check: longer than one with unreachable members, but below the client's timeout. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(8);
 
     /** How long to wait for the preflight check. On timeout, the report contains the previous result. */
     private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
 
-    /** The same for another attempt to read the rollout. */
+    /** How long to wait for another attempt to read the rollout. */
     private static final Duration ROLLOUT_TIMEOUT = Duration.ofMillis(500);
 
     /** Limits the number of requests waiting for a refresh, so that they cannot exhaust the worker threads. */
     private final Semaphore refreshPermits = new Semaphore(2);
 
-    /** The same for a diagnosis. */
+    /** Limits the number of requests waiting for a diagnosis, for the same reason. */
     private final Semaphore diagnosisPermits = new Semaphore(2);
 
     /** How long a fresh report waits for the diagnosis, which reads etcd's log and may read its whole WAL. */
@@ -118,7 +118,7 @@ public final class HealthApi implements AgentApi.Health {
                 Stream.concat(report.reasons().stream(), Stream.of(pending)).toList());
     }
 
-    /** A running operation knows why its member is down, and reads the data itself. */
+    /** Returns whether to diagnose the member. A running operation knows why it is down, and reads the data itself. */
     private boolean needsDiagnosis(HealthReport report) {
         boolean unwell = report.node().verdict() != Verdict.HEALTHY
                 || !preflight.latestReport().restartBlockers().isEmpty();

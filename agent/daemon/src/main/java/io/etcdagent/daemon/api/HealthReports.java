@@ -174,7 +174,10 @@ public record HealthReports(
                 .toList();
     }
 
-    /** The verdicts already say why the member is unknown, and that nothing can be read without a quorum. */
+    /**
+     * Returns a warning about pending work or a rollout error. Omits what the verdicts already say: why the member is
+     * unknown, and that nothing can be read without a quorum.
+     */
     private Optional<String> coordinationWarning(PendingWork pending, HealthReport report) {
         Optional<String> warning = pending instanceof PendingWork.None || pending instanceof PendingWork.MemberUnknown
                 ? Optional.empty()
@@ -209,7 +212,7 @@ public record HealthReports(
                         .nextSteps();
     }
 
-    /** The agent's own problems, the rollout and a warning get a step only if etcd needs none. */
+    /** Selects the next steps. Unless the report is stale, the plan for etcd takes precedence over all others. */
     private static List<NextStep> nextSteps(
             HealthReport report,
             List<NextStep> plan,

@@ -44,7 +44,7 @@ public final class BackupHooks {
     /** Matches the leftover files of editors and package managers, such as {@code foo~} and {@code foo.dpkg-old}. */
     private static final Pattern IGNORED_NAMES = Pattern.compile("~$|\\.(dpkg|ucf)-[a-z]+$|\\.rpm[a-z]+$");
 
-    /** Longer than the 20 seconds that the hook's systemd unit allows between SIGTERM and SIGKILL. */
+    /** How long to wait for a hook to stop. Exceeds the 20 seconds that its unit allows between SIGTERM and SIGKILL. */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     private static final String REHEARSAL = "rehearsal";

@@ -177,13 +177,13 @@ public final class Backups implements AutoCloseable {
 
     private volatile @Nullable String lastError;
 
-    /** Set while the latest backup on this node has a lower revision than an older one. */
+    /** The warning while the latest backup on this node has a lower revision than an older one. */
     private volatile @Nullable RevisionDrop revisionDrop;
 
     /** A warning that the latest backup has a lower revision than the one of this name. */
     private record RevisionDrop(String message, String higherBackup) {}
 
-    /** Set when this node forces a backup after missing too many intervals. Cleared by its next regular backup. */
+    /** The warning that this node forced a backup after too many missed intervals. Cleared by its next regular one. */
     private volatile @Nullable String scheduleWarning;
 
     /** The latest on-demand backup or verification. While it is running, only the loop thread modifies this field. */

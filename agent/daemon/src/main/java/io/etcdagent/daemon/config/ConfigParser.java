@@ -214,7 +214,7 @@ final class ConfigParser {
         }
     }
 
-    /** Requires a unit, because a plain number is more likely to mean hours or days than seconds. */
+    /** Parses a period of at least a minute. Requires a unit, because a plain number is unlikely to mean seconds. */
     private static Duration parseBackupPeriod(String text) {
         require(!text.strip().matches("[\\d.]+"), text);
         return Durations.parse(text)

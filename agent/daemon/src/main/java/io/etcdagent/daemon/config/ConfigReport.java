@@ -49,7 +49,7 @@ public record ConfigReport(
         EtcdDiscovery.DiscoveryResult discoveryResult,
         List<ConfigProblem> problems) {
 
-    /** Longer values do not widen the value column. */
+    /** The maximum width of the value column. Longer values do not widen it. */
     private static final int MAX_ALIGNED_VALUE_WIDTH = 48;
 
     /**

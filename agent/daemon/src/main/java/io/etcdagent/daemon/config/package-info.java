@@ -1,4 +1,4 @@
-/** Parses and validates the agent's settings, with defaults discovered from etcd's configuration. */
+/** Parses and validates the agent's settings. Their defaults are discovered from etcd's, and kept up to date. */
 @NullMarked
 package io.etcdagent.daemon.config;
 

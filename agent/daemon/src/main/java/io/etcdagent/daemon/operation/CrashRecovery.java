@@ -99,7 +99,7 @@ final class CrashRecovery {
     private final Heartbeat heartbeat;
     private final Time time;
 
-    /** Shared by all passes, because a member can be down for hours while a pass takes seconds. */
+    /** Renews the rescue timer across passes, because a member can be down for hours while a pass takes seconds. */
     private final RescueTimerRenewal timer;
 
     /** The deadline of a hook that a previous agent process started. The timeout is reset when the agent restarts. */

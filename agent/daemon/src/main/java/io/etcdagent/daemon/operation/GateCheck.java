@@ -40,7 +40,7 @@ public final class GateCheck {
     /** The lock must remain valid for at least its TTL divided by this value: 5 seconds with a TTL of 30 seconds. */
     private static final int MIN_LOCK_VALIDITY_DIVISOR = 6;
 
-    /** Without a quorum, the lock and the record are not read, because the reads would only time out. */
+    /** The reason given for not reading the lock and the record without a quorum, when reads would only time out. */
     private static final String NO_QUORUM = "no member serves linearizable reads";
 
     private final LocalEtcd localEtcd;
@@ -83,7 +83,7 @@ public final class GateCheck {
         }
     }
 
-    /** The recheck skips the slow preflight. Later problems are caught by the preflight before the start. */
+    /** Evaluates the stop gates. The recheck skips the slow preflight, which runs again before the start. */
     List<GateView> checkStop(GateStage stage) {
         GateInput input = collect(stage);
         List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));

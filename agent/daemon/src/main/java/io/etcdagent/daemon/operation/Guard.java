@@ -65,16 +65,16 @@ public final class Guard {
     /** The ID of the health check. */
     public static final String CHECK_ID = "guard";
 
-    /** After this many failed operations, the cause is not a race with another host. */
+    /** How often a request tries to take the lock. After that many failures, the cause is not a race between hosts. */
     private static final int MAX_LOCK_ATTEMPTS = 3;
 
     /**
-     * The timeout is much longer than a leadership transfer, but short enough that an exempt job is delayed by less
-     * than a second.
+     * How long to wait for a read from the local member. Much longer than a leadership transfer, but short enough that
+     * an exempt job is delayed by less than a second.
      */
     private static final Duration READ_TIMEOUT = Duration.ofMillis(500);
 
-    /** A job with a longer delay asks again, so that it is told why it waits. */
+    /** The longest delay within a request. A job with a longer one asks again if it can, and so learns why it waits. */
     private static final Duration MAX_DELAY = Duration.ofSeconds(15);
 
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(7);
@@ -82,7 +82,7 @@ public final class Guard {
     private static final Duration CLEANUP_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(2);
 
-    /** An operation that loses the race for the restart lock leaves the queue after this time. */
+    /** How long an operation that loses the race for the restart lock stays in the queue. */
     private static final Duration QUEUE_TIMEOUT = Duration.ofSeconds(5);
 
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(75);
@@ -202,7 +202,10 @@ public final class Guard {
         return new Ruling(Action.WAIT, "The state of the cluster keeps changing.");
     }
 
-    /** If a member fails after the operation's last check, its timeouts delay the result until that check is stale. */
+    /**
+     * Returns the latest view of the cluster, refreshed if it is stale. That happens if a member fails after the
+     * operation's last check, because its timeouts delay the result.
+     */
     private ClusterView recentView() {
         return (health.age(health.latest()).compareTo(MAX_CHECK_AGE) > 0 ? health.refreshOrUnknown() : health.latest())
                 .cluster();
@@ -229,7 +232,7 @@ public final class Guard {
                         : new Ruling(Action.CANCEL, "preflight: " + preflight.summary(preflight.provenBlockers())));
     }
 
-    /** Downtimes end before the observation, so that one slow observation does not pass for a long outage. */
+    /** Creates the policy for an observation. Downtimes end at its start, so a slow one does not pass for an outage. */
     private GuardPolicy newPolicy(long startNanos, ClusterView cluster) {
         Map<MemberId, Duration> downtimes = new HashMap<>();
         downSince.forEach((id, since) -> downtimes.put(id, Duration.ofNanos(startNanos - since)));

@@ -34,19 +34,22 @@ import org.jspecify.annotations.Nullable;
  */
 record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> downtimes) {
 
-    /** A smaller cluster loses its quorum when any voter stops. */
+    /** The fewest voters with which a cluster keeps its quorum when one of them stops. */
     private static final int MIN_VOTERS = 3;
 
-    /** Exceeds an election, which must not release the waiting jobs. */
+    /** How long the local member must be down to exempt its job. Exceeds an election, which must not release jobs. */
     private static final Duration ELECTION_DELAY = Duration.ofSeconds(4);
 
-    /** A member may have come back during the observation that saw it down. */
+    /** The delay before confirming a cancellation: a member may have returned while it was being observed as down. */
     private static final Duration CANCEL_DELAY = Duration.ofSeconds(2);
 
-    /** Covers the time until etcd stops, and the clock difference of one second at which etcd starts to warn. */
+    /**
+     * The length of a voter's time slot for a job without the lock. Covers the time until etcd stops, and the clock
+     * difference of one second at which etcd starts to warn.
+     */
     private static final Duration SLOT = Duration.ofSeconds(3);
 
-    /** For a reboot, which stops etcd later, and for observations that wait for a member's timeout. */
+    /** The slot length for a reboot, which stops etcd later, and for observations that wait for a member's timeout. */
     private static final Duration SLOW_SLOT = Duration.ofSeconds(8);
 
     // After these times, a restart or a reboot is no longer expected to finish by itself.
@@ -138,7 +141,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         return Optional.of(new Ruling(Action.PASS, reason, delay));
     }
 
-    /** The first rule that applies wins. */
+    /** Decides what to do with a job. The first rule that applies wins. */
     Ruling decide(GuardRequest request, LockStatus lock, Instant now) {
         Optional<Disruption> otherRecord = Optional.ofNullable(lock.record()).filter(record -> !isLocal(record));
         boolean hasOwnRecord = lock.record() != null && otherRecord.isEmpty();
@@ -211,7 +214,10 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         return outlastsLock && age.compareTo(timeout) < 0;
     }
 
-    /** A restarting etcd closes its ports only briefly, and then listens without responding until it is ready. */
+    /**
+     * Returns whether the voter went down so recently that it may be restarting. A restarting etcd closes its ports
+     * only briefly, and then listens without responding until it is ready.
+     */
     private boolean mayBeRestarting(Member voter, Job job) {
         Duration restartTimeout = cluster.liveness(voter) == Liveness.ALIVE ? UNRECORDED_START_TIMEOUT : SLOW_SLOT;
         return isDown(cluster, voter)
@@ -219,8 +225,9 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     }
 
     /**
-     * The voters have recurring time slots, in the order of their IDs. The slots follow the wall clock, because it is the
-     * only thing that the hosts still share: delays from the arrival of each job would collide if the jobs arrive apart.
+     * Returns the time until this member's next slot. The voters have recurring slots, in the order of their IDs. The
+     * slots follow the wall clock, the only thing that the hosts still share: delays from the arrival of each job would
+     * collide if the jobs arrive apart.
      */
     private Duration timeUntilSlot(Job job, Instant now) {
         long position = otherVoters().stream()

@@ -23,7 +23,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
 
     private static final Duration MAX_POLL_INTERVAL = Duration.ofMillis(500);
 
-    /** The initial interval is short, so that a short hook does not prolong the downtime. */
+    /** The first poll interval. It is short, so that a short hook does not prolong the downtime. */
     private static final Duration INITIAL_POLL_INTERVAL = MAX_POLL_INTERVAL.dividedBy(16);
 
     /** Limits the hook output that is published as events, so that a flood of events cannot delay etcd's start. */
@@ -85,7 +85,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
         return hook.result().filter(result -> !result.succeeded() || !OperationRequest.isRebootHook(hook.name()));
     }
 
-    /** Treats a failed query as "still running", so that the query is retried until the timeout. */
+    /** Returns the hook's result, or empty if it is running or the query fails, which is retried until the timeout. */
     private static Optional<Hooks.HookResult> tryReadResult(Hooks.RunningHook hook) {
         try {
             return readResult(hook);

@@ -36,7 +36,7 @@ public final class MemberLifecycle {
     /** Matches systemd's default for TimeoutStopSec=, see systemd.service(5). */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
 
-    /** A container can outlive its unit until the runtime kills it, by default after 10 seconds. */
+    /** How long to wait for etcd's ports to close. A container can outlive its unit, by default for 10 seconds. */
     private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(15);
 
     private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);

@@ -30,8 +30,8 @@ public final class MemberRemoval {
             "Clients with static endpoints, such as kube-apiserver and Patroni, must be updated.";
 
     /**
-     * etcd refuses to remove a live voter until the other voters have been connected for 5 s (mayRemoveMember in
-     * server.go).
+     * How long a removal is retried. etcd refuses to remove a live voter until the other voters have been connected for
+     * 5 s (mayRemoveMember in server.go).
      */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(30);
 

@@ -43,7 +43,7 @@ public final class MemberStart {
 
         void reportProgress(String message);
 
-        /** Called after each observation in which a gate fails. */
+        /** Reports the failing gates, after each observation that has any. */
         void reportWaiting(List<GateView> failedGates);
     }
 

@@ -21,7 +21,7 @@ public abstract class Operation {
     protected final MemberLifecycle lifecycle;
     protected final SafeStop stop;
 
-    /** Has no effect until {@link #run} or {@link #dryRun} is called. */
+    /** Creates the operation, which has no effect until {@link #run} or {@link #dryRun} is called. */
     @SuppressWarnings("this-escape") // The gates are evaluated only when the operation runs.
     protected Operation(OperationRun run, OperationServices services) {
         this.run = run;
@@ -71,7 +71,7 @@ public abstract class Operation {
         return result.withGates(gates);
     }
 
-    /** Asks systemd alone, without the probes of the members that an observation waits for. */
+    /** Returns the unit's state, or empty if it is unreadable. Unlike an observation, does not wait for the members. */
     protected final Optional<UnitState> readUnit() {
         try {
             return Optional.of(localEtcd.unit().state());

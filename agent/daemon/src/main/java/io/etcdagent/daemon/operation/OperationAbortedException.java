@@ -36,7 +36,7 @@ public final class OperationAbortedException extends Exception {
                 reason, null, kind -> OperationResult.refused(kind, failedGates).withDetail(reason));
     }
 
-    /** An operation that has to wait its turn has not failed, whether a gate or etcd has told it so. */
+    /** Converts contention into a refusal, because an operation that has to wait its turn has not failed. */
     static OperationAbortedException refused(ContentionException cause) {
         return refused(List.of(GateView.fail(cause.gate(), cause.getMessage() + ".")));
     }

@@ -28,7 +28,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
 
     private static final Logger log = LoggerFactory.getLogger(OperationEvents.class);
 
-    /** The HTTP layer audits the request. The outcome, which can follow hours later, is audited here. */
+    /** The audit log for outcomes, which can follow hours after the request that the HTTP layer has audited. */
     private static final Logger auditLog = LoggerFactory.getLogger("audit");
 
     /** How many events are retained and replayed to new subscribers. */
@@ -45,7 +45,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
 
     private final CopyOnWriteArrayList<Consumer<OperationEvent>> listeners = new CopyOnWriteArrayList<>();
 
-    /** Written while holding the lock on "this", and read without it. */
+    /** The current state of the operation. Written while holding the lock on "this", and read without it. */
     private volatile OperationView view;
 
     // Guarded by "this".
@@ -262,7 +262,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 view.state().wireName() + " in phase " + view.phase().wireName() + ": " + message);
     }
 
-    /** Drops a listener that throws, so that it cannot prevent the start of etcd. */
+    /** Delivers an event. A listener that throws is dropped, so that it cannot prevent the start of etcd. */
     private void deliver(Consumer<OperationEvent> listener, OperationEvent event) {
         try {
             listener.accept(event);

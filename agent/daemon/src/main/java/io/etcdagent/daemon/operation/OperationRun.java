@@ -47,7 +47,7 @@ public final class OperationRun {
 
     private static final Duration HEARTBEAT_INTERVAL = Duration.ofSeconds(1);
 
-    /** An operation can be canceled until it is committed. Both transitions are final. */
+    /** Whether the operation can still be canceled, which it can until it is committed. Both transitions are final. */
     private enum Stage {
         CANCELABLE,
         CANCELED,
@@ -488,7 +488,7 @@ public final class OperationRun {
                 || (record != null && record.disruption().isKeepingMemberDown());
     }
 
-    /** An operation owns the record that it wrote. A start also owns any record of the local member. */
+    /** Returns whether this operation owns the record: it wrote it, or is a start of the member that it names. */
     private boolean isOwned(StoredDisruption stored) {
         return stored.disruption().operation().equals(id())
                 || (request.kind() == OperationKind.START && node.owns(stored.disruption()));

@@ -745,7 +745,7 @@ public final class Operations implements AutoCloseable {
         }
     }
 
-    /** Logs at a fixed interval instead of on change, because the message contains durations that always change. */
+    /** Logs the pending work at a fixed interval, not on change, because the durations in the message always change. */
     private void logPendingWork(PendingWork pending) {
         if (pending instanceof PendingWork.None) {
             nextPendingWorkLog = null;

@@ -22,7 +22,7 @@ import java.util.stream.Collectors;
 /** Tests the connections between this host and its future peers, using etcd's peer addresses and certificates. */
 public final class PeerCheck {
 
-    /** Members dial a new learner every 100 ms. The timeout also allows for a dial that times out after 5 s. */
+    /** How long to wait for the peers to connect. They dial a new learner every 100 ms, but a dial can hang for 5 s. */
     private static final Duration INBOUND_TIMEOUT = Duration.ofSeconds(12);
 
     private static final URI DEFAULT_LISTEN_URL = URI.create("http://localhost:2380");

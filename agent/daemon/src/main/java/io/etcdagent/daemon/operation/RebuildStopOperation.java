@@ -77,7 +77,7 @@ public final class RebuildStopOperation extends Operation {
         }
     }
 
-    /** An unfinished restart may have left it armed, and it would bring back the old member. */
+    /** Disarms the timer that an unfinished restart may have left armed, which would bring back the old member. */
     private void disarmRescueTimer() throws OperationAbortedException {
         try {
             localEtcd.unit().rescueTimer().disarm();

@@ -19,7 +19,7 @@ public final class RescueTimerRenewal {
     private final EtcdUnit unit;
     private final Time time;
 
-    /** Null until renewal has been started. */
+    /** When the timer is next re-armed, or null until renewal has been started. */
     private @Nullable Deadline nextRenewal;
 
     RescueTimerRenewal(EtcdUnit unit, Time time) {

@@ -48,8 +48,8 @@ public final class SafeStop {
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
     /**
-     * The initial interval is short, because a gate may fail briefly right after the previous member of a rollout has
-     * restarted.
+     * The first interval between gate checks. It is short, because a gate may fail briefly right after the previous
+     * member of a rollout has restarted.
      */
     private static final Duration INITIAL_GATE_POLL_INTERVAL = Duration.ofMillis(30);
 

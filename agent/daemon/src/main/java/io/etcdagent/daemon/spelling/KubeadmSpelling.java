@@ -33,7 +33,7 @@ public record KubeadmSpelling(String host) implements Spelling {
 
     public static final Shell RENEW_CERTIFICATES = new Shell("kubeadm certs renew all");
 
-    /** Has pgrep(1) select etcd's process. Other pods may run an etcd too, but not in the host's network. */
+    /** The pgrep(1) options that select etcd. Other pods may run an etcd too, but not in the host's network. */
     private static final String PROCESS = "-x etcd --ns 1 --nslist net";
 
     private static final String LOGS = "/var/log/pods/kube-system_etcd-*/etcd/*.log";

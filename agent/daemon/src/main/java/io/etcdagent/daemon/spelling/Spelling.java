@@ -15,7 +15,7 @@ public interface Spelling {
     /** What runs etcd. */
     enum Supervisor {
         SYSTEMD,
-        /** The agent can neither stop nor start a static pod. */
+        /** The kubelet runs etcd as a static pod, which the agent can neither stop nor start. */
         KUBELET
     }
 

@@ -48,12 +48,10 @@ public final class BoltCheck {
     /** The buckets that hold the data. etcd 3.0 and later creates them on its first start. */
     private static final Set<String> REQUIRED_BUCKETS = Set.of("key", "meta");
 
-    /**
-     * A snapshot's length is a multiple of this size plus the checksum length. etcdutl detects snapshots the same way.
-     */
+    /** The sector size. Whole sectors plus a checksum mark a file as a snapshot, as they do for etcdutl. */
     private static final int SECTOR_BYTES = 512;
 
-    /** Small enough for the processor's cache. The native binary would also map new memory for each large array. */
+    /** How much is hashed at once. It fits the CPU cache, and the native binary maps memory for each large array. */
     private static final int DIGEST_CHUNK_BYTES = 64 << 10;
 
     private final BoltFile file;

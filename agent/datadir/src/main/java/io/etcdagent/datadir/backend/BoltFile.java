@@ -39,15 +39,15 @@ public final class BoltFile implements Closeable {
     private static final int META_CHECKSUM_OFFSET = 56;
     private static final long META_MAGIC = 0xED0CDAEDL;
 
-    /** etcd's trees are typically three to five levels deep. */
+    /** The depth at which a tree counts as corrupt. etcd's trees are typically three to five levels deep. */
     private static final int MAX_DEPTH = 16;
 
-    /** If the first meta page is invalid, bbolt probes for the second one at page sizes in this range. */
+    /** The smallest page size at which bbolt probes for the second meta page if the first is invalid. */
     private static final int MIN_PROBED_PAGE_SIZE = 1 << 10;
 
     private static final int MAX_PROBED_PAGE_SIZE = 1 << 25;
 
-    /** Large enough for a leaf with four maximum-size values (1.5 MiB each by default, configurable up to 10 MB). */
+    /** The largest plausible page. It fits four maximum-size values (1.5 MiB each by default, up to 10 MB). */
     private static final int MAX_PAGE_BYTES = 1 << 28;
 
     /** Maps the hexadecimal magic number of a compression format to its decompression command. */

@@ -40,7 +40,7 @@ public final class MvccStore {
     private static final long ALARM_NOSPACE = 1;
     private static final long ALARM_CORRUPT = 2;
 
-    /** A read is retried if it overlaps with a commit. etcd commits at most ten times per second. */
+    /** How many times a read is tried if it overlaps with commits. etcd commits at most ten times per second. */
     private static final int MAX_ATTEMPTS = 3;
 
     private static final int REVISION_BYTES = 17;

@@ -22,8 +22,8 @@ final class Page {
     private static final int ELEMENT_BYTES = 16;
 
     /**
-     * Large enough for thousands of etcd's short keys, but small enough to hold all branch pages on the path to a leaf
-     * in memory.
+     * The size limit of a branch page. It fits thousands of etcd's short keys, yet all branch pages on the path to a
+     * leaf fit in memory.
      */
     private static final int MAX_BRANCH_BYTES = 1 << 20;
 

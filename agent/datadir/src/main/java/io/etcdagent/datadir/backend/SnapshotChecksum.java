@@ -30,7 +30,7 @@ public final class SnapshotChecksum {
         }
     }
 
-    /** The native binary substitutes this method, to hash large databases with the host's libcrypto. */
+    /** Creates a SHA-256 digest. The native binary substitutes this, to use libcrypto for large databases. */
     static MessageDigest newDigest(long databaseBytes) throws NoSuchAlgorithmException {
         return MessageDigest.getInstance("SHA-256");
     }

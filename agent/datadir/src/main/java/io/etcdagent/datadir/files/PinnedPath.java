@@ -46,7 +46,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class PinnedPath implements Closeable {
 
-    /** The kernel's limit (path_resolution(7)). */
+    /** The most symbolic links that are followed in one path, as in the kernel (path_resolution(7)). */
     private static final int MAX_LINKS = 40;
 
     /** File mode bits (inode(7)). */
@@ -54,7 +54,7 @@ public final class PinnedPath implements Closeable {
 
     private static final int STICKY = 01000;
 
-    /** Exceeds the longest tick of the clock that the kernel takes a ctime from, which is 10 ms. */
+    /** How long to wait for a tick of the clock that the kernel takes a ctime from. A tick takes up to 10 ms. */
     private static final Duration TICK_DELAY = Duration.ofMillis(20);
 
     private static final Pattern MAGIC_LINK = Pattern.compile("/proc/\\d+/(?:root|fd/\\d+)");
@@ -155,7 +155,7 @@ public final class PinnedPath implements Closeable {
         return names;
     }
 
-    /** Only the kernel can follow these links to a directory, such as a pinned one: their text is a mere description. */
+    /** Returns whether this is a /proc link to a directory, which only the kernel can follow: its text is no path. */
     private static boolean isMagicLink(Path link) {
         return MAGIC_LINK.matcher(link.toString()).matches() && Files.isDirectory(link);
     }
@@ -200,7 +200,7 @@ public final class PinnedPath implements Closeable {
                     Objects.requireNonNull(attributes.get("mode")));
         }
 
-        /** The group bits also cover access control lists, whose mask they are (acl(5)). */
+        /** Returns whether only root can write. The group bits also cover ACLs, whose mask they are (acl(5)). */
         boolean isWritableOnlyByRoot() {
             return owner == 0 && (mode & GROUP_OR_WORLD_WRITABLE) == 0;
         }

@@ -36,7 +36,7 @@ import java.util.stream.Stream;
  */
 public final class SafeFiles {
 
-    /** Far deeper than the directories of etcd. Each level takes a file descriptor. */
+    /** The depth limit of a recursive deletion, far beyond etcd's directories. Each level takes a file descriptor. */
     private static final int MAX_DEPTH = 32;
 
     private SafeFiles() {}

@@ -50,12 +50,12 @@ public final class WalReader implements Closeable {
     private static final int SECTOR_BYTES = 512;
     private static final long LENGTH_MASK = 0x00ff_ffff_ffff_ffffL;
 
-    /** etcd before 3.5.5 rejects records of this size or larger. */
+    /** The record size from which etcd before 3.5.5 rejects a record. */
     private static final long LEGACY_MAX_RECORD_BYTES = 10 << 20;
 
     private static final int BUFFER_BYTES = 1 << 18;
 
-    /** Longer records are decoded only partially. etcd's default request limit is 1.5 MiB. */
+    /** The most bytes of a record that are decoded. etcd's default request limit is 1.5 MiB. */
     private static final int MAX_DECODED_BYTES = 4 << 20;
 
     private static final int MAX_ATTEMPTS = 20;
@@ -430,7 +430,10 @@ public final class WalReader implements Closeable {
             return firstNonZero(from, to) == to;
         }
 
-        /** Compares whole chunks, because etcd preallocates 64 MB, and every diagnosis of a stopped member reads them. */
+        /**
+         * Returns the offset of the first non-zero byte, or {@code to} if there is none. It compares whole chunks,
+         * because etcd preallocates 64 MB, and every diagnosis of a stopped member reads them.
+         */
         private long firstNonZero(long from, long to) throws IOException {
             byte[] zeros = new byte[(int) Math.max(0, Math.min(BUFFER_BYTES, to - from))];
             for (long chunkStart = from; chunkStart < to; chunkStart += BUFFER_BYTES) {

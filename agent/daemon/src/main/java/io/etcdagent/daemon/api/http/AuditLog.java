@@ -15,7 +15,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class AuditLog {
 
-    /** Large enough for a request with a reason of maximum length and all gate overrides. */
+    /** The maximum length of a logged body, enough for the longest reason and all gate overrides. */
     private static final int MAX_BODY_LENGTH = 2000;
 
     /**

@@ -11,7 +11,7 @@ import java.util.concurrent.Future;
  */
 final class HandshakeInputLimit extends ChannelInboundHandlerAdapter {
 
-    /** Leaves room for the first request, which can arrive while the client's certificate is being verified. */
+    /** The input limit, with room for a first request that arrives while the client's certificate is being verified. */
     static final int MAX_BYTES = 2 * HttpServer.MAX_BODY_BYTES;
 
     private final Future<?> handshake;

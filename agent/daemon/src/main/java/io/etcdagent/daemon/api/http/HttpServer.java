@@ -59,7 +59,7 @@ public final class HttpServer implements AutoCloseable {
     private final EventExecutor eventLoop;
     private final ChannelGroup channels;
 
-    /** Confined to the event loop. Idle connections are ordered by idle time, longest first. */
+    /** The open connections, with idle ones ordered by idle time, longest first. Confined to the event loop. */
     private final Set<RequestHandler> connections = new LinkedHashSet<>();
 
     /**

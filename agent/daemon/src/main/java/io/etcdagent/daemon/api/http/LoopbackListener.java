@@ -26,7 +26,7 @@ public final class LoopbackListener implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(LoopbackListener.class);
 
-    /** Enough for several scrapers, but too few to exhaust the shared workers. */
+    /** The connection limit: enough for several scrapers, but too few to exhaust the shared workers. */
     private static final int MAX_CONNECTIONS = 8;
 
     private final Channel listener;

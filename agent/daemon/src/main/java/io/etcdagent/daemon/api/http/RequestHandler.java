@@ -60,7 +60,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     private boolean requestInFlight;
     private @Nullable ResponseStream stream;
 
-    /** False for HTTP/1.0 clients. */
+    /** Whether the client accepts chunked responses, which HTTP/1.0 clients do not. */
     private boolean supportsChunked = true;
 
     private boolean closeAfterResponse;

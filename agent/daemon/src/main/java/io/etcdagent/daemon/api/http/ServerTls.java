@@ -26,7 +26,7 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
 
     private static final String[] PROTOCOLS = {"TLSv1.3", "TLSv1.2"};
 
-    /** The JDK default is about 20,000 sessions, each of which retains the client's certificates. */
+    /** How many TLS sessions are cached. Each retains the client's certificates, and the default is about 20,000. */
     private static final int SESSION_CACHE_SIZE = 64;
 
     private static final long SESSION_TIMEOUT_SECONDS = 600;

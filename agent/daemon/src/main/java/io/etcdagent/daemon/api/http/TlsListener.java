@@ -87,7 +87,7 @@ public final class TlsListener implements AutoCloseable {
 
     private final Set<Connection> connections = ConcurrentHashMap.newKeySet();
 
-    /** Confined to the event loop. */
+    /** The unfinished TLS handshakes. Confined to the event loop. */
     private final PendingHandshakes handshakes;
 
     private @Nullable Channel listener;
@@ -308,7 +308,7 @@ public final class TlsListener implements AutoCloseable {
             }
         }
 
-        /** Errors before authentication are caused by the client, so they are not logged as internal errors. */
+        /** Closes the connection. An error before authentication is the client's, so it is not logged as internal. */
         @Override
         public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
             HttpServer.close(ctx.channel(), "error before authentication: " + cause);

@@ -54,7 +54,7 @@ public final class UnixListener implements AutoCloseable {
 
     private static final String TEMP_SUFFIX = ".new";
 
-    /** sun_path holds 108 bytes, including the terminating NUL (unix(7)). */
+    /** The maximum length of a socket path: sun_path holds 108 bytes, including the terminating NUL (unix(7)). */
     private static final int MAX_PATH_BYTES = 107;
 
     /** The file type mask and the socket file type from inode(7). */

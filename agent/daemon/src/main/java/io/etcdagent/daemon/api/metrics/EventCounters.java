@@ -35,7 +35,7 @@ public final class EventCounters {
     private static final String LOCK_WAITING = "etcd_agent_lock_waiting_seconds";
     private static final String LOCK_HELD = "etcd_agent_lock_held_seconds";
 
-    /** The buckets, in seconds, range from the duration of a single write to the five-minute catch-up timeout. */
+    /** An empty histogram, with buckets in seconds from a single write to the five-minute catch-up timeout. */
     private static final Histogram EMPTY = new Histogram(
             DoubleStream.of(0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300)
                     .mapToObj(bound -> new Bucket(bound, 0))

@@ -26,7 +26,7 @@ final class PrometheusText {
     private static final Map<String, Metric> METRICS =
             Metric.ALL.stream().collect(Collectors.toUnmodifiableMap(Metric::name, Function.identity()));
 
-    /** Keyed by metric name, then by labels. */
+    /** The text of each series, keyed by metric name, then by labels. */
     private final Map<String, Map<String, String>> lines = new HashMap<>();
 
     /**

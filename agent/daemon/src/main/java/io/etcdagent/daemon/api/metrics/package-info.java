@@ -1,6 +1,4 @@
-/**
- * The Prometheus {@code /metrics} endpoint. It exposes cached results and their age. A scrape never triggers a check.
- */
+/** The Prometheus {@code /metrics} endpoint. It exposes cached results and their age, and never triggers a check. */
 @NullMarked
 package io.etcdagent.daemon.api.metrics;
 

@@ -15,7 +15,7 @@ import java.util.Optional;
  */
 public final class StatusLine {
 
-    /** Short enough for a wide terminal. {@code etcd-agentctl health} shows the full text. */
+    /** The maximum length of the line, which fits a wide terminal. {@code etcd-agentctl health} shows the full text. */
     private static final int MAX_LENGTH = 240;
 
     private static final int MAX_REASON_LENGTH = 100;

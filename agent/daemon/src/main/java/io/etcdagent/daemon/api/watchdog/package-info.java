@@ -1,4 +1,4 @@
-/** Reports the agent's readiness, status, liveness and shutdown to systemd. */
+/** Reports the agent's readiness, status and shutdown to systemd. Its keep-alives stop when a thread is stuck. */
 @NullMarked
 package io.etcdagent.daemon.api.watchdog;
 

@@ -33,7 +33,7 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Has the remedy for a {@link Finding}. Every command comes from here, never from the agent that reported it. */
+/** The steps that remedy a {@link Finding}. Every command comes from here, never from the reporting agent. */
 public final class FindingSteps {
 
     private final Finding finding;
@@ -206,7 +206,7 @@ public final class FindingSteps {
         return Stream.concat(Stream.of(compare), snapshots).toList();
     }
 
-    /** The cause is only suspected, so a member that serves is left alone until its settings have really changed. */
+    /** Returns the check, and an optional restart unless the member serves: the cause is only suspected. */
     private List<Step> restartIfCutOff(Step check) {
         return cluster.find(finding.member()).filter(cluster::isServing).isPresent()
                 ? List.of(check)
@@ -214,7 +214,10 @@ public final class FindingSteps {
                         check, there("Once they are corrected", Operate.RESTART).optional());
     }
 
-    /** An agent whose CA has changed can reach no member, and so cannot publish that. */
+    /**
+     * Advises restoring the previous CA, after a diagnosis on the other host if the change may be there. An agent whose
+     * CA has changed can reach no member, and so cannot publish that.
+     */
     private List<Step> restoreCa() {
         Step restore = Step.manual("Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE);
         return finding.isReported()
@@ -248,7 +251,10 @@ public final class FindingSteps {
                         .optional());
     }
 
-    /** Every write waits for the leader, but only for the faster half of the followers. */
+    /**
+     * Returns the step, after a leadership transfer if the leader is a suspect and another voter can take over. Every
+     * write waits for the leader, but only for the faster half of the followers.
+     */
     private List<Step> moveLeaderAnd(Step step) {
         // etcdctl needs the leader's endpoint, even if that member is too slow to count as serving.
         List<URI> leader = cluster.observations().stream()
@@ -304,7 +310,7 @@ public final class FindingSteps {
                 .toList();
     }
 
-    /** The entry of a member that has not started has only an address, but its agent has published a name. */
+    /** Returns a member's host name. An unstarted member lists none, so the one that its agent published is used. */
     private String hostOf(Member member) {
         return finding.source()
                 .host()

@@ -55,7 +55,7 @@ final class PeerUrlPlanner {
         return state.member().flatMap(member -> new PeerUrlPlanner(state, gates, member).plan());
     }
 
-    /** The update would cut off the original of a clone, so that has to be ruled out first. */
+    /** Plans the change, but first rules out that this host is a clone, whose original the update would cut off. */
     private Optional<Plan> plan() {
         Optional<Plan> move = planMove();
         if (!target.hasForeignAddress(member) || findChange().isEmpty()) {
@@ -105,7 +105,10 @@ final class PeerUrlPlanner {
                 .map(this::ifListening);
     }
 
-    /** The others dial the new URL at once, so a leader that still listens on the old one can lose its followers. */
+    /**
+     * Combines the update with the restart, stopping a serving member first if the quorum allows it. The others dial
+     * the new URL at once, so a leader that still listens on the old one can lose its followers.
+     */
     private List<Action> combine(PeerUrlChange change, List<Action> restart) {
         if (!isServing() || needsOutage()) {
             return Stream.concat(updateMemberList(state, change).actions().stream(), restart.stream())
@@ -141,7 +144,7 @@ final class PeerUrlPlanner {
         return state.process() == ProcessState.SERVING;
     }
 
-    /** Compares the member list with etcd's next start, because a running etcd may still have the former URLs. */
+    /** Finds a change between the member list and etcd's next start. A running etcd may still have the old URLs. */
     private Optional<PeerUrlChange> findChange() {
         return settings.isEmpty()
                 ? state.peerUrlChange()

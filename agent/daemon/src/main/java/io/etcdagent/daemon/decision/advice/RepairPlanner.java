@@ -110,7 +110,7 @@ public final class RepairPlanner {
         }
     }
 
-    /** These situations are more urgent than a change, or show that it is part of a procedure. */
+    /** The rows that no undoing of a change precedes: they are more urgent, or show that it is part of a procedure. */
     private static final Set<Row> WITHOUT_UNDO = Set.of(
             Row.OPERATION_RUNNING,
             Row.SPLIT,
@@ -129,7 +129,7 @@ public final class RepairPlanner {
     private final Supervisor supervisor;
     private final Optional<Plan> peerUrlPlan;
 
-    /** What the gates have said to the last plan that was passed over. */
+    /** The gates that refused the last plan that was passed over. */
     private List<GateView> refusals = List.of();
 
     private RepairPlanner(Assessment state, GatePreview gates) {
@@ -200,7 +200,7 @@ public final class RepairPlanner {
                 && !(isServing() && otherVoters().isEmpty() && hasAlarm(Alarm.Type.CORRUPT));
     }
 
-    /** An operation that adds a member waits for as long as another one is down. */
+    /** Advises waiting for the operation, or diagnosing the voters that are down, for which it may be waiting. */
     private Plan await() {
         Plan wait = Plan.of(RepairAction.WAIT, Steps.AWAIT_AGENT);
         List<Member> down = otherVoters().stream()
@@ -219,7 +219,10 @@ public final class RepairPlanner {
         return Plan.of(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());
     }
 
-    /** Where etcd cannot create its data directory, the setting or a mount is more likely at fault than the data. */
+    /**
+     * Advises fixing the host, with a replacement as the alternative if etcd cannot create its data directory. The
+     * setting or a mount is then more likely at fault than the data.
+     */
     private Plan fixHostOr(Plan next) {
         boolean mayBeElsewhere = next.action() == RepairAction.RECOVER
                 && state.data() == Data.ABSENT
@@ -232,7 +235,10 @@ public final class RepairPlanner {
                 : fixHost().before(next);
     }
 
-    /** A new member would have the same host and the same network. A start, however, does no harm. */
+    /**
+     * Returns whether this host or its network is at fault, which replacing the member would not repair. False for a
+     * stopped member that only needs a start, which does no harm.
+     */
     private boolean hasLocalFault() {
         return state.cluster().localFault().isPresent()
                 && state.cluster().successor().isEmpty()
@@ -266,7 +272,10 @@ public final class RepairPlanner {
                 .findFirst();
     }
 
-    /** A change on the host at the other end outranks a symptom. That host has a plan of its own, unless it points here. */
+    /**
+     * Plans the remedy for a symptom, or for a change on the host at the other end, which outranks it. That host has a
+     * plan of its own, unless it points here.
+     */
     private Plan fix(Finding symptom) {
         Finding finding = target.findings().stream()
                 .filter(other ->
@@ -293,7 +302,7 @@ public final class RepairPlanner {
         return !state.examined() && !isServing();
     }
 
-    /** Even a safe start is not advised if the member could not serve with its data. */
+    /** Returns whether etcd is down but could serve with its data. Otherwise even a safe start is not advised. */
     private boolean couldServe() {
         return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
                 && !state.needsNewData()
@@ -317,7 +326,10 @@ public final class RepairPlanner {
                 state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
     }
 
-    /** A restore of the whole host also restores the agent's mark, so without a quorum only the operator can know of it. */
+    /**
+     * Advises a start, with a warning if the vote of a restored host could erase writes. A restore of the whole host
+     * also restores the high-water mark, so without a quorum only the operator can know of it.
+     */
     private Plan startUnlessRestored(Step start) {
         List<Member> stopped = otherVoters().stream()
                 .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
@@ -339,7 +351,10 @@ public final class RepairPlanner {
         return Step.here(purpose, Control.START);
     }
 
-    /** Only a running peer keeps a member without data from bootstrapping a new cluster, and a rebuild stops it. */
+    /**
+     * Returns whether a crash-looping etcd without data may bootstrap a new cluster. Only a running peer prevents that,
+     * and a rebuild stops it.
+     */
     private boolean mayBootstrap() {
         return state.process() == ProcessState.CRASH_LOOP
                 && state.data() == Data.ABSENT
@@ -409,7 +424,7 @@ public final class RepairPlanner {
                         .optional());
     }
 
-    /** The old cluster still lists the hosts that have moved to a rebuilt one. */
+    /** Returns the hosts that responded for these clusters. An old cluster's list also has hosts that have moved. */
     private List<String> hostsOf(Stream<OtherCluster> clusters) {
         return clusters.flatMap(other -> Stream.concat(
                         target.observations().stream()
@@ -424,7 +439,7 @@ public final class RepairPlanner {
                 .toList();
     }
 
-    /** If this host's etcd already serves in the cluster to keep, it is the hosts of the others that have to join. */
+    /** Returns the hosts of the other clusters, which must join, if this host's etcd is in the cluster to keep. */
     private List<String> findRivalsIfLocal(OtherCluster kept) {
         boolean local = target.clusterMismatch()
                 .filter(mismatch -> kept.members().find(mismatch.member()).isPresent())
@@ -524,8 +539,9 @@ public final class RepairPlanner {
     }
 
     /**
-     * A host that is cut off cannot tell that from members that are down, and their hosts send the operator here. The first
-     * step therefore covers both, and is not another command to find the cause.
+     * Plans how to regain contact with the silent voters. A host that is cut off cannot tell that from members that are
+     * down, and their hosts send the operator here. The first step therefore covers both, and is not another command to
+     * find the cause.
      */
     private Plan reconnect(List<Member> silent) {
         if (silent.size() == 1 && hasUnusablePeerUrl(silent.get(0))) {
@@ -647,7 +663,10 @@ public final class RepairPlanner {
                         .optional());
     }
 
-    /** Clearing the alarm requires every listed member, and the agent cannot take the lock that a removal needs. */
+    /**
+     * Plans the clearing of NOSPACE, which requires every listed member. A local member that needs replacing is first
+     * removed with etcdctl, because the agent cannot take the lock.
+     */
     private Plan freeSpace() {
         if (!isServing() && state.member().isPresent()) {
             return needsReplacement()
@@ -662,7 +681,7 @@ public final class RepairPlanner {
                 .unlessRefusedBy(gates.clearAlarm());
     }
 
-    /** Also true if the rolled-back voters cannot be replaced, because the quorum depends on them. */
+    /** Returns whether the cluster has lost writes, or its quorum depends on voters that were rolled back. */
     private boolean hasLostWrites() {
         List<Member> serving = target.servingVoters();
         long intact = serving.stream()
@@ -692,12 +711,15 @@ public final class RepairPlanner {
                         .or(accept);
     }
 
-    /** Keeping them begins with an outage, which is in vain if the rebuild then rejects the data. */
+    /**
+     * Returns whether this host certainly has unique writes, in undamaged data. Keeping them begins with an outage,
+     * which is in vain if the rebuild then rejects the data.
+     */
     private boolean canKeepUniqueWrites() {
         return state.uniqueWrites().level() == Level.CERTAIN && state.data() != Data.DAMAGED;
     }
 
-    /** This host may have the only copy of acknowledged writes, so the step that gives them up comes last. */
+    /** Advises keeping the local writes, which may be the only copy. The step that discards them comes last. */
     private Plan keepLocalWritesOr(Step discard) {
         return Plan.of(RepairAction.CHOOSE_CLUSTER, keepLocalWrites()).or(discard);
     }
@@ -712,7 +734,7 @@ public final class RepairPlanner {
                         .optional());
     }
 
-    /** No member can then be replaced. */
+    /** Returns whether some serving voters are intact, but the quorum needs a diverged one, so none can be replaced. */
     private boolean dependsOnDivergedVoter() {
         List<Member> serving = target.servingVoters();
         long intact =
@@ -760,7 +782,10 @@ public final class RepairPlanner {
         return plan.or(onTargetHost(UnlockRequest.forceStep(record.operation(), record.host())));
     }
 
-    /** A member that needs new data is replaced instead, unless the record of a reboot blocks the repair of the others. */
+    /**
+     * Returns whether there is maintenance to attend to. A member that needs new data is replaced instead, unless the
+     * record of a reboot blocks the repair of the others.
+     */
     private boolean isUnderMaintenance() {
         if (!isServing()) {
             return state.disruption().isPresent() && state.member().isEmpty();
@@ -863,7 +888,10 @@ public final class RepairPlanner {
                         .onlyIf(Condition.LOSS_ACCEPTED);
     }
 
-    /** A running etcd keeps deleted files open, and serves their data until it stops. */
+    /**
+     * Plans how to take down a member that serves but needs new data. A running etcd keeps deleted files open, and
+     * serves their data until it stops.
+     */
     private Plan stopServingMember() {
         if (otherVoters().isEmpty()) {
             return Plan.of(
@@ -904,7 +932,10 @@ public final class RepairPlanner {
 
     // Other members
 
-    /** etcd allows one learner at a time, and an unstarted voter raises the quorum without being able to vote. */
+    /**
+     * Returns a member whose unfinished join is in the way. etcd allows one learner at a time, and an unstarted voter
+     * raises the quorum without being able to vote.
+     */
     private Optional<Member> joiningMember() {
         return Stream.concat(
                         state.otherMembers().stream(),
@@ -952,7 +983,10 @@ public final class RepairPlanner {
                 .or(remove("If its host is lost or was never set up", member, Condition.HOST_LOST));
     }
 
-    /** The entry leads to this host, whose etcd has another peer URL, so asking its host would be a circle. */
+    /**
+     * Returns whether an unstarted member's peer URL leads to this host, whose etcd has another one. Advice to ask that
+     * member's host would lead back here.
+     */
     private boolean hasUnusablePeerUrl(Member member) {
         List<URI> own = state.host().config().map(LocalMember::peerUrls).orElse(List.of());
         if (member.isStarted()
@@ -973,7 +1007,7 @@ public final class RepairPlanner {
                 .toList();
     }
 
-    /** A removal is offered only after a long absence, or while NOSPACE blocks all writes. */
+    /** Plans the repair of the other members. A removal is offered only after a long absence, or during NOSPACE. */
     private Plan repairOthers() {
         List<Member> unexplained = unhealthyOthers().stream()
                 .filter(member -> findCause(member).isEmpty())
@@ -1020,7 +1054,10 @@ public final class RepairPlanner {
                 .toList());
     }
 
-    /** A read needs a quorum, so if too few members are seen to serve, the silent ones work. Their hosts would say the same of this one. */
+    /**
+     * Returns whether these members work, and only this host cannot reach them. A read needs a quorum, so if too few
+     * members are seen to serve, the silent ones work. Their hosts would say the same of this one.
+     */
     private boolean isOnlyHidden(List<Member> members) {
         return target.servingVoters().size() < quorumSize()
                 && members.stream()
@@ -1057,7 +1094,7 @@ public final class RepairPlanner {
         return isServing() ? step : step.on(target.servingVoters().get(0).hostName());
     }
 
-    /** An agent acts only on its own cluster, so a step for a successor must run on one of that cluster's hosts. */
+    /** Moves a step to a host of the successor cluster, if any, because an agent acts only on its own cluster. */
     private Step onTargetHost(Step step) {
         return state.cluster().successor().isPresent() ? onServingHost(step) : step;
     }

@@ -104,7 +104,7 @@ final class UndoPlanner {
         return inManifest ? state.host().pod() : Optional.empty();
     }
 
-    /** A large database takes a while to load, as after every upgrade. */
+    /** Returns whether etcd may just be starting: only the change speaks against it. A large database loads slowly. */
     private boolean mayBeStarting() {
         return state.failure().isEmpty()
                 && cluster.findings().stream()
@@ -138,7 +138,7 @@ final class UndoPlanner {
         return plan.or(alternativeFix(otherwise));
     }
 
-    /** A change may be a coincidence, so it must not hide the fix for the error with which etcd has exited. */
+    /** Returns the fix for etcd's own error as optional steps, because the change may be a coincidence. */
     private List<Step> alternativeFix(Plan otherwise) {
         List<Step> fix = state.remedy()
                 .filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY)
@@ -203,8 +203,8 @@ final class UndoPlanner {
     }
 
     /**
-     * Members with the same change would wait for each other's gates. That is a reason to do without them only if the
-     * change has provably broken this member, and the quorum is not known to depend on it.
+     * Returns whether the restart may bypass the gates: the change has provably broken this member, and the quorum is
+     * not known to depend on it. Members with the same change would otherwise wait for each other's gates.
      */
     private boolean canRestartWithoutGates() {
         boolean broken = state.process() != ProcessState.SERVING

@@ -1,4 +1,7 @@
-/** What the operator should do next. {@code RepairPlanner} selects one action that its gates allow. */
+/**
+ * Decides what the operator should do next, without doing it. {@code RepairPlanner} selects one action that its gates
+ * allow.
+ */
 @NullMarked
 package io.etcdagent.daemon.decision.advice;
 

@@ -148,7 +148,10 @@ public record Assessment(
                 || membership == Membership.UNSTARTED;
     }
 
-    /** Host names need not be unique, so they count only for a record whose member is not listed for another host. */
+    /**
+     * Returns whether a disruption record is this host's. Host names need not be unique, so they count only for a
+     * record whose member is not listed for another host.
+     */
     public boolean isOwn(Disruption record) {
         return otherMembers().stream().noneMatch(record::isFor)
                 && (member.filter(record::isFor).isPresent()

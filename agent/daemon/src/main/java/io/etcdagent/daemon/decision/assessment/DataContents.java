@@ -27,10 +27,10 @@ public record DataContents(LocalData owner, Optional<Database> database, Optiona
 
     public static final DataContents UNKNOWN = new DataContents(LocalData.UNKNOWN, Optional.empty(), Optional.empty());
 
-    /** Limits the memory for listing keys. The agent's own keys never reach this size. */
+    /** The largest database whose keys are listed, to limit memory. The agent's own keys never reach this size. */
     private static final long MAX_LISTED_BYTES = 64L << 20;
 
-    /** Limits the time for reading the WAL. The last segment may have no entries yet. */
+    /** How many WAL segments are read, to limit the time. The last segment may have no entries yet. */
     private static final int MAX_SEGMENTS = 2;
 
     /**

@@ -33,7 +33,7 @@ public record LocalData(State state, Optional<ClusterId> cluster, Optional<Membe
     public static final LocalData NONE = new LocalData(State.ABSENT, Optional.empty(), Optional.empty());
     static final LocalData UNKNOWN = new LocalData(State.UNREADABLE, Optional.empty(), Optional.empty());
 
-    /** Skips the lock check, which takes 10 ms. The start of a WAL never changes, so it is safe to read while etcd runs. */
+    /** An empty table, which skips the 10 ms lock check. The start of a WAL never changes, even while etcd runs. */
     private static final LockTable NO_LOCKS = new LockTable(Path.of("/dev/null"));
 
     /** Reads the WAL up to its first entry. */

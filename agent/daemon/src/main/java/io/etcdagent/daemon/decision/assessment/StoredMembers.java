@@ -24,7 +24,7 @@ public final class StoredMembers implements Bootstrap {
 
     private static final Logger log = LoggerFactory.getLogger(StoredMembers.class);
 
-    /** A read of a hung disk cannot be interrupted, so it must not be repeated on further threads. */
+    /** Whether a read is in progress. One that hangs on the disk cannot be interrupted, so no other may start. */
     private final AtomicBoolean reading = new AtomicBoolean();
 
     @Override
@@ -63,7 +63,10 @@ public final class StoredMembers implements Bootstrap {
         }
     }
 
-    /** etcd 3.5.16 stores no client URLs, and no name for a member that was added after the bootstrap. */
+    /**
+     * Converts a stored member, and guesses what it lacks. etcd 3.5.16 stores no client URLs, and no name for a member
+     * that was added after the bootstrap.
+     */
     private static Member toMember(StoredMember stored, LocalMember settings, URI localEndpoint) {
         Member member = Member.parse(
                 MemberId.parse(stored.id()), stored.name(), stored.peerUrls(), stored.clientUrls(), stored.learner());

@@ -40,7 +40,7 @@ public record UniqueWrites(Level level, String evidence) {
             long reachedIndex,
             OptionalLong revision) {
 
-        /** A member that does not serve may have diverged, so its position is not the cluster's. */
+        /** Returns the highest position among the serving voters, or 0. Any other member may have diverged. */
         private long max(ToLongFunction<MemberStatus> position) {
             return view.servingVoters().stream()
                     .flatMap(voter -> view.status(voter.id()).stream())
@@ -83,7 +83,7 @@ public record UniqueWrites(Level level, String evidence) {
                 : result;
     }
 
-    /** Positions in two clusters are comparable only through the record of the rebuild that links them. */
+    /** Compares another cluster's data with the target. Only the record of a rebuild links their positions. */
     private static UniqueWrites compareWithSource(DataContents data, Target target) {
         String clusterId = data.owner().cluster().orElseThrow().hex();
         RebuildRecord source = target.rebuild().orElse(null);

@@ -1,4 +1,7 @@
-/** The state of this host and its cluster, with one answer to each question. Decisions read it from here. */
+/**
+ * The state of this host and its cluster, with one answer to each question, and the readers of the local data behind
+ * it. Decisions read that state from here.
+ */
 @NullMarked
 package io.etcdagent.daemon.decision.assessment;
 

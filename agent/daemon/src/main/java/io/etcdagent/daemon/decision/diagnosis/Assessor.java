@@ -91,7 +91,7 @@ final class Assessor {
                 assessor.settingsInError(data));
     }
 
-    /** The preflight says which file it is where etcd does not. */
+    /** Returns the settings that etcd's error concerns. The preflight names them where etcd does not. */
     private List<ConfigItem> settingsInError(Data data) {
         if (matches.stream()
                 .map(match -> match.failure().id())
@@ -163,7 +163,10 @@ final class Assessor {
         return member.isPresent() ? Membership.LISTED : Membership.UNKNOWN;
     }
 
-    /** Without a quorum, a list that lacks this member shows a removal only if no member that could have sent it lags. */
+    /**
+     * Returns whether every responding member is at least as far as the local WAL. Without a quorum, only then does a
+     * member list that lacks this member show a removal.
+     */
     private boolean isListNewerThanData() {
         long listIndex = context.target()
                 .statuses()
@@ -261,7 +264,10 @@ final class Assessor {
         return unit.isDown() ? ProcessState.DOWN : ProcessState.RUNNING;
     }
 
-    /** A fault that is not the cause counts only if it would also fail the next start, with whatever data. */
+    /**
+     * Returns the most urgent manual fix. A fault that is not the cause counts only if it would also fail the next
+     * start, with whatever data.
+     */
     private Optional<Remedy> remedy(Membership membership) {
         boolean settingsPending = context.preflight()
                 .peerSettings()

@@ -37,7 +37,7 @@ final class ClusterEvidence {
                 .map(finding -> finding.describeWithSource(evidence.cluster())));
     }
 
-    /** The steps are optional, because the agent's own settings are the more likely cause. */
+    /** Returns the remedy for a failed connection as optional steps: the agent's settings are the likelier cause. */
     static List<Step> tlsRemedy(Evidence evidence) {
         return connectionFailure(evidence).stream()
                 .flatMap(finding -> FindingSteps.of(

@@ -207,7 +207,7 @@ final class Diagnosis {
         return matches;
     }
 
-    /** Data that does not belong to the successor is no sign of a wrong disk. */
+    /** Replaces a finding of wrong data if the cluster was rebuilt. Old data is then no sign of a wrong disk. */
     private static PreflightFinding explain(PreflightFinding finding, Evidence evidence) {
         return HostPreflight.checkNotRebuilt(evidence.cluster()).stream()
                 .filter(replaced -> finding.kind() == PreflightFinding.Kind.WRONG_DATA)

@@ -25,16 +25,16 @@ import org.jspecify.annotations.Nullable;
  */
 public final class DiagnosisMonitor implements Advisor, AutoCloseable {
 
-    /** A restart by another program ends sooner, and so causes no diagnosis. */
+    /** The shortest delay before an automatic diagnosis. A restart by another program ends sooner. */
     private static final Duration MIN_DELAY = Duration.ofSeconds(3);
 
     /** How long a running etcd may take to serve. It also lets a hung disk be found before a diagnosis reads it. */
     private static final Duration START_TIME = Duration.ofSeconds(20);
 
-    /** A diagnosis starts several processes, so the delay doubles up to this while nothing changes. */
+    /** The limit up to which the delay doubles while nothing changes. A diagnosis starts several processes. */
     private static final Duration MAX_DELAY = Duration.ofMinutes(2);
 
-    /** A health check or a request wakes the loop. */
+    /** How long the loop sleeps with nothing to diagnose. A health check or a request wakes it. */
     private static final Duration IDLE_INTERVAL = Duration.ofMinutes(5);
 
     /** A health check, with what a diagnosis and its plan depend on as far as that check shows it. */
@@ -81,7 +81,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
     /** The result of a request that nobody was waiting for any more. */
     private volatile @Nullable Result lateResult;
 
-    /** Guarded by this, as are its check and its waiters until the loop has taken it. */
+    /** The request that the loop has yet to take. Guarded by this, as are its check and its waiters until then. */
     private @Nullable Request pendingRequest;
 
     // Confined to the loop thread.
@@ -101,7 +101,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
         loop.start();
     }
 
-    /** Must be called with the result of each health check. Does not block. */
+    /** Schedules a diagnosis if one is needed. Must be called with the result of each health check. Does not block. */
     public void onHealthCheck(HealthObservation observation, Intent intent) {
         Check previous = latestCheck;
         Check check = toCheck(observation, intent);
@@ -191,7 +191,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                         view.localChange().map(change -> List.of(change.clues().items(), change.action()))));
     }
 
-    /** All states of a restart loop count as one. */
+    /** Returns the parts of the unit's state that a diagnosis depends on. All states of a restart loop count as one. */
     private static List<Object> summarize(UnitState unit) {
         return unit.isInRestartLoop()
                 ? List.of()

@@ -62,7 +62,7 @@ record DiskEvidence(
     enum DirectoryState {
         MISSING,
         EMPTY,
-        /** The agent runs as etcd's user, so etcd most likely cannot read the directory either. */
+        /** The agent cannot read the directory. It runs as etcd's user, so etcd most likely cannot either. */
         UNREADABLE,
         NOT_EMPTY
     }
@@ -226,7 +226,7 @@ record DiskEvidence(
         return findWalCorruption(evidence, "inconsistent", List.of(Kind.COMMIT_BEYOND_END));
     }
 
-    /** Considers only corruption that prevents a start. etcd itself repairs a torn write at the end of the WAL. */
+    /** Met if the WAL has corruption of these kinds that prevents a start. etcd itself repairs a torn last write. */
     private static ConditionResult findWalCorruption(Evidence evidence, String description, List<Kind> kinds) {
         return evaluateWal(
                 evidence,

@@ -32,7 +32,7 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous) {
     private static final Pattern AUTO_RESTART = Pattern.compile(
             "\\S+\\.service: (?:Scheduled restart job, |Service hold-off time over, scheduling restart)");
 
-    /** Large enough to include the error that precedes etcd's usage text. */
+    /** The number of lines in the log's tail, enough to include the error that precedes etcd's usage text. */
     private static final int MAX_TAIL_LINES = 20;
 
     private static final int MAX_LINE_LENGTH = 400;

@@ -204,7 +204,7 @@ record Evidence(
                         + ", which is not an address of this host."));
     }
 
-    /** The default precondition. Log lines are ignored while the member is healthy. */
+    /** Met if the member is not serving. The default precondition, so a healthy member's log lines are ignored. */
     ConditionResult notServing() {
         if (isUnitInactive()) {
             return ConditionResult.met(describeUnit());
@@ -232,7 +232,7 @@ record Evidence(
         return descriptions.isEmpty() ? ConditionResult.unmet(noMatchMessage) : ConditionResult.met(descriptions + ".");
     }
 
-    /** The precondition for ID mismatches, which cannot apply to a member that responded with the expected IDs. */
+    /** Met if a member that may be running has not responded with the expected IDs, as an ID mismatch requires. */
     ConditionResult anyMemberUnidentified() {
         ConditionResult result = anyMember(
                 member -> isDead(member) || cluster().statusByMember().containsKey(member)
@@ -274,7 +274,7 @@ record Evidence(
                 "All listed members have started.");
     }
 
-    /** Unknown unless a quorum confirms the member list, because a stale list does not show removals. */
+    /** Met if the local member is listed. Unknown unless a quorum confirms the list: a stale one hides removals. */
     ConditionResult inMemberList() {
         Optional<MemberId> id = localId();
         if (id.isEmpty() || cluster().members().isEmpty()) {
@@ -351,7 +351,10 @@ record Evidence(
                 + list.voters().size() + " voters. " + describeVoters(list));
     }
 
-    /** Without a member list, only an etcd that is running shows that the agent's settings are the obstacle. */
+    /**
+     * Met if the agent cannot tell whether there is a quorum. Without a member list, only an etcd that is running shows
+     * that the agent's settings are the obstacle.
+     */
     ConditionResult quorumUnknown() {
         return ConditionResult.of(
                 cluster().quorum() == Quorum.UNKNOWN && (cluster().members().isPresent() || !isUnitInactive()),

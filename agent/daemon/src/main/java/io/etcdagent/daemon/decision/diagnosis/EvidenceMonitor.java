@@ -44,16 +44,16 @@ public final class EvidenceMonitor implements AutoCloseable {
     /** How long a health check waits for fresh evidence. It then goes on with the last. */
     private static final Duration TIMEOUT = Duration.ofMillis(500);
 
-    /** Reading the journal starts a process, which would otherwise be much of an idle agent's cost. */
+    /** How often the log is read while all is well. Each read starts a process, which is costly for an idle agent. */
     private static final Duration ROUTINE_INTERVAL = Duration.ofMinutes(3);
 
     private static final Duration ATTENTIVE_INTERVAL = Duration.ofSeconds(15);
     private static final Duration ON_DEMAND_INTERVAL = Duration.ofSeconds(5);
 
-    /** The period that the descriptions of the symptoms name. */
+    /** How far back the log is read. The descriptions of the symptoms name this period. */
     private static final Duration PERIOD = Duration.ofMinutes(1);
 
-    /** etcd's warnings within this time after a member has come or gone are about that. */
+    /** How long etcd's warnings are ignored after a member has come or gone, because they are about that. */
     private static final Duration SETTLE_TIME = Duration.ofSeconds(3);
 
     private record Check(ClusterView view, UnitState unit, Intent intent, boolean onDemand, Time.Signal done) {}

@@ -23,7 +23,10 @@ final class ExitEvidence {
     private static final Pattern STARTED_WITHOUT_DATA = Pattern.compile(
             CANNOT_CREATE_DATA_DIRECTORY + "|has already been bootstrapped|out of range \\[lastIndex\\(0\\)]");
 
-    /** A process with less uptime may have exited after the unit state was read but before the log was read. */
+    /**
+     * The uptime from which etcd counts as stable. A process with less uptime may have exited after the unit state was
+     * read but before the log was read.
+     */
     private static final Duration MIN_STABLE_UPTIME = Duration.ofMinutes(1);
 
     /** etcd's exit statuses after a fatal error and after a panic. */

@@ -604,7 +604,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 
-    /** Rejected clients are routine and not a failure. Since 3.5, etcd's message distinguishes clients from peers. */
+    /** etcd's message for a rejected client, which is routine. Since 3.5, it differs from the one for a peer. */
     private static final String REJECTED_CLIENT = "rejected connection on client endpoint";
 
     private FailureCatalog() {}

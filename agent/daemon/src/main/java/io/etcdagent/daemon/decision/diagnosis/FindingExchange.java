@@ -69,7 +69,10 @@ public final class FindingExchange implements AutoCloseable {
     private static final int MAX_ENTRIES = 6;
     private static final int MAX_ITEMS = 16;
 
-    /** Lenient, and without enums, so that a newer agent's finding is skipped instead of being reported as invalid. */
+    /**
+     * The format of a published finding. Lenient, and without enums, so that a newer agent's finding is skipped instead
+     * of being reported as invalid.
+     */
     public static final ValueFormat<Published> FORMAT = ValueFormat.lenient(Published.class, (value, name) -> {
         require("symptom", FieldRules.isHexId(name));
         require("others", value.entries().size() <= MAX_ENTRIES);
@@ -82,13 +85,13 @@ public final class FindingExchange implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(FindingExchange.class);
 
-    /** A finding must last this long to be published, so that a restart by another program causes no writes. */
+    /** How long a finding must last to be published, so that a restart by another program causes no writes. */
     private static final Duration MIN_DURATION = Duration.ofSeconds(3);
 
-    /** Any client of etcd can write findings for IDs that are not listed. */
+    /** How many findings of unlisted members are accepted. Any client of etcd can write such findings. */
     private static final int MAX_UNLISTED = 3;
 
-    /** Matters only without a watch, because a health check or a change in etcd wakes the loop. */
+    /** How long the idle loop sleeps. Matters only without a watch: a health check or a change in etcd wakes it. */
     private static final Duration IDLE_INTERVAL = Duration.ofMinutes(5);
 
     /** How long the last findings are shown while they cannot be read. A slow leader makes most reads time out. */
@@ -221,7 +224,7 @@ public final class FindingExchange implements AutoCloseable {
                             && items.stream().map(ConfigItem::parse).allMatch(ConfigItem::isValid));
         }
 
-        /** A measurement is published again only if it has changed by half or more. */
+        /** Returns whether this needs no new write: at most its measurement has changed, and by less than half. */
         private boolean isSameAs(Entry old) {
             return old.equals(new Entry(symptom, peers, old.value, detail, action, items))
                     && 2 * Math.abs(value - old.value) < Math.max(1, old.value);
@@ -297,7 +300,7 @@ public final class FindingExchange implements AutoCloseable {
         return view.withFindings(findings);
     }
 
-    /** This agent's own observations are more recent, and cannot be forged. */
+    /** Returns whether a published finding fits this agent's own observations, which are newer and not forgeable. */
     private static boolean isPlausible(Finding finding, ClusterView view) {
         return view.find(finding.member())
                         .filter(member -> !finding.is(Symptom.Category.FAULT) || !view.isHealthy(member))
@@ -434,7 +437,7 @@ public final class FindingExchange implements AutoCloseable {
                 && IntStream.range(0, after.size()).allMatch(i -> after.get(i).isSameAs(before.get(i)));
     }
 
-    /** Nobody is waiting for a host that has left the cluster, or was never added. */
+    /** Returns the finding to publish for a diagnosis. A host that has left or never joined has none. */
     private static Optional<Finding> toFinding(Recommendation diagnosed) {
         Assessment assessment = diagnosed.assessment();
         Plan plan = diagnosed.plan();

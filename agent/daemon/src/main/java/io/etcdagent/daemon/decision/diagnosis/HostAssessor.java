@@ -37,7 +37,7 @@ public final class HostAssessor {
     private final Supplier<Optional<RebuildSource>> rebuildSource;
     private final Supplier<Optional<LocalMember>> settings;
 
-    /** Each diagnosis holds a large part of etcd's log in memory, so only one runs at a time. */
+    /** Lets only one diagnosis run at a time, because each holds a large part of etcd's log in memory. */
     private final Time.Mutex diagnosisMutex;
 
     public HostAssessor(

@@ -31,7 +31,7 @@ record InvocationLog(List<LogLine> lines) {
         RUNNING
     }
 
-    /** etcd prints these errors before it configures its logger, so they appear at any log level. */
+    /** Matches errors in flags and variables. etcd prints them before it configures its logger, so at any log level. */
     private static final Pattern PARSE_ERROR = Pattern.compile(
             "failed to verify flags|error verifying flags|conflicting environment variable|flag provided but not defined"
                     + "|flag needs an argument|bad flag syntax|invalid (?:boolean )?value ");
@@ -56,12 +56,12 @@ record InvocationLog(List<LogLine> lines) {
     private static final Pattern SYSTEMD_LINE =
             Pattern.compile("^\\S+\\.service: |^(?:Starting|Started|Stopping|Stopped|Failed to start) ");
 
-    /** Longer output is assumed to be the tail of etcd's log rather than an error from a wrapper. */
+    /** The most lines that count as an error from a wrapper. Longer output is taken for the tail of etcd's log. */
     private static final int MAX_WRAPPER_LINES = 10;
 
     private static final Pattern MEMBERSHIP_CHANGE = Pattern.compile("(?:added|removed|updated) member(?: |$)");
 
-    /** A peer may notify etcd of its removal before etcd applies the change. */
+    /** Matches etcd's report of its own removal, of which a peer may notify it before it applies the change. */
     private static final Pattern REMOVED =
             Pattern.compile("(?:server error: )?the member has been permanently removed from the cluster");
 

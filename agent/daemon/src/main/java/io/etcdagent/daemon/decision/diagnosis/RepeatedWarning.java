@@ -24,18 +24,21 @@ final class RepeatedWarning {
     /** How many entries are read, which bounds the cost of a flood. */
     static final int MAX_ENTRIES = 500;
 
-    /** A warning must have been logged in this many slots of time, unless it is a flood. */
+    /** In how many slots of time a warning must have been logged, unless it is a flood. */
     private static final int MIN_SLOTS = 4;
 
     private static final int SLOT_SECONDS = 3;
     private static final int FLOOD = 100;
 
-    /** A warning that has not been repeated for this long is over. */
+    /** How long after its last repetition a warning is over. */
     private static final Duration QUIET_PERIOD = Duration.ofSeconds(20);
 
     private static final Pattern ZAP_LEVEL = Pattern.compile("\\{\"level\":\"(\\w+)\"|\\d{4}-\\S+\\t([a-z]+)\\t");
 
-    /** The text logger of etcd 3.3 and 3.4 writes no level under systemd, and logs a rejection as information. */
+    /**
+     * Matches the words that mark a warning in a line without a level. The text logger of etcd 3.3 and 3.4 writes no
+     * level under systemd, and logs a rejection as information.
+     */
     private static final Pattern TROUBLE = Pattern.compile("error|fail|reject|refus|mismatch|cannot|could not|unable");
 
     private static final Pattern REJECTION = Pattern.compile("rejected connection");

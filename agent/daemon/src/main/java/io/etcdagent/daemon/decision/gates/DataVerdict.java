@@ -28,7 +28,7 @@ public record DataVerdict(UniqueWrites uniqueWrites, Optional<String> doubt) {
         return later.level() == UniqueWrites.Level.NONE ? this : new DataVerdict(later, doubt);
     }
 
-    /** A member that fails for an unproven cause may have a diverged log, so its data is not redundant either. */
+    /** Returns whether the cluster has all local writes. False after an unproven failure: the log may have diverged. */
     public boolean isRedundant() {
         return uniqueWrites.level() == UniqueWrites.Level.NONE && doubt.isEmpty();
     }

@@ -110,7 +110,7 @@ public final class GatePreview {
         return recover(gate -> true);
     }
 
-    /** Leaves out the gates that fail only because the local member is still serving. */
+    /** Judges a recovery without the gates that fail only because the local member is still serving. */
     public List<GateView> recoverAfterStop() {
         return recover(gate -> gate != GateId.MEMBER_DEAD && gate != GateId.ONE_LEADER);
     }
@@ -181,7 +181,7 @@ public final class GatePreview {
                 : refusals(gates);
     }
 
-    /** The acceptance is a write to etcd. */
+    /** Judges the acceptance of a rollback, which is a write to etcd. */
     public List<GateView> acceptRollback() {
         return refusals(List.of(RemovalGates.acceptsWrites(target).toView(GateId.NO_ALARM)));
     }
@@ -205,7 +205,10 @@ public final class GatePreview {
                 : List.of(GateView.fail(GateId.NO_OTHER_DISRUPTION, "This host has unfinished work."));
     }
 
-    /** A soft gate that offers its own override asks about something that the agent cannot verify. */
+    /**
+     * Returns the root causes among the failed gates, except soft gates that offer their own override. Those ask about
+     * something that the agent cannot verify.
+     */
     private static List<GateView> refusals(List<GateView> gates) {
         return GateView.rootCauses(Gate.failed(gates)).stream()
                 .filter(gate -> gate.hard() || gate.retryWith() == null)

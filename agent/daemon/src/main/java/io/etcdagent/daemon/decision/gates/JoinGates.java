@@ -252,8 +252,8 @@ public final class JoinGates {
     }
 
     /**
-     * While etcd is running, the agent uses the settings of that process. etcd must therefore be stopped before a join
-     * can use the new settings.
+     * Returns the failure for an etcd that still runs with its previous settings. The agent uses those of the running
+     * process, so etcd must be stopped before a join can use the new ones.
      */
     private static GateResult previousSettings(HostState host) {
         boolean unused =
@@ -372,7 +372,7 @@ public final class JoinGates {
                 context.cluster());
     }
 
-    /** Replaces the advice of the shared gate, whose commands would run against this agent's current cluster. */
+    /** Evaluates the shared gate with other advice, because its commands would run against this agent's cluster. */
     private static GateResult noOtherDisruption(JoinContext context) {
         return StopGates.noOtherDisruption(context.record()).withAdvice(onMemberHost(Show.LOCK));
     }

@@ -48,8 +48,8 @@ public final class PeerConnectivityGate {
     }
 
     /**
-     * A member serves as long as either side can connect, so serving proves neither that its peer port works nor that it
-     * reaches its peers.
+     * Passes unless a peer connection to or from the started member fails. Serving does not prove that both directions
+     * work, because a member serves as long as either side can connect.
      *
      * @param unreached the peers to which the started etcd has not connected
      */

@@ -228,7 +228,7 @@ public final class RebuildGates {
                 context.quorum());
     }
 
-    /** Evaluates that gate for the host of a member, or for one without a member, on a health check alone. */
+    /** Evaluates the no-quorum gate for the host of a member, or for one without a member, on a health check alone. */
     static GateView previewNoQuorum(ClusterView cluster, Optional<Member> source) {
         List<Member> running = cluster.members().stream()
                 .flatMap(list -> list.voters().stream())
@@ -248,7 +248,7 @@ public final class RebuildGates {
                         .isPresent();
     }
 
-    /** The rebuild stops the local etcd, so that counts only if it may be serving clients. */
+    /** Passes if no quorum serves or runs. The rebuild stops the local etcd, so that counts only if it may serve. */
     private static GateResult noQuorum(ClusterView cluster, long runningPeers, boolean localVoterMayServe, int quorum) {
         if (cluster.quorum() == Quorum.SERVING) {
             return fail(
@@ -309,7 +309,7 @@ public final class RebuildGates {
                 : fail(source.error().get(), NextStep.manual("Repair that, and repeat the command"));
     }
 
-    /** This gate is soft because a partly corrupt copy may be the only one left. */
+    /** Passes unless the data is corrupt. The gate is soft because a partly corrupt copy may be the only one left. */
     private static GateResult intactData(RebuildContext context) {
         Optional<String> corruption = context.findCorruption();
         if (corruption.isPresent()) {

@@ -279,8 +279,8 @@ public final class RecoverGates {
     }
 
     /**
-     * While etcd is running, the agent reads the settings of that process. etcd must therefore be stopped before the
-     * agent can load changed settings.
+     * Passes if the agent can run etcd directly. If the settings have changed, advises stopping etcd first, because the
+     * agent reads those of the running process.
      */
     private static GateResult etcdBinary(RecoverContext context) {
         if (context.joinSupport() instanceof JoinSupport.SettingsChanged && context.isRunningOutsideQuorum()) {

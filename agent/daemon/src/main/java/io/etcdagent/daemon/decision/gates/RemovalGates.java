@@ -169,8 +169,8 @@ public final class RemovalGates {
     }
 
     /**
-     * A host that is powered off cannot be distinguished from a partitioned one, so the operator must confirm the loss.
-     * A member that never started has no data to lose.
+     * Passes if the member's host is reachable, or if the member never started and so has no data to lose. Otherwise
+     * the operator must confirm the loss, because a host that is powered off looks like a partitioned one.
      */
     static GateResult hostLost(OtherMembers others) {
         Member member = others.subject().orElseThrow();
@@ -200,7 +200,10 @@ public final class RemovalGates {
         return fail("The NOSPACE alarm prevents the agent from taking the restart lock.");
     }
 
-    /** Unlike a stop, a removal also reduces the quorum size, so a two-member cluster can shrink without an outage. */
+    /**
+     * Passes if the remaining members have a quorum. Unlike a stop, a removal also reduces the quorum size, so a
+     * two-member cluster can shrink without an outage.
+     */
     private static GateResult remainingQuorum(OtherMembers others) {
         Member member = others.subject().orElseThrow();
         if (others.voters().isEmpty()) {

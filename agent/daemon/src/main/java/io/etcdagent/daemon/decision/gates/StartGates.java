@@ -131,7 +131,7 @@ public final class StartGates {
         return result.toView(gate, !OVERRIDABLE.contains(gate), overrides);
     }
 
-    /** With {@code Type=notify}, an active unit means that etcd has joined its peers. */
+    /** Passes if the unit is active. With {@code Type=notify}, that means that etcd has joined its peers. */
     private GateResult unitActive(HealthObservation observation) {
         if (observation.unit().isEmpty()) {
             return fail(StopGates.describeUnitError(observation), showUnitStatus(), showLog());
@@ -145,7 +145,7 @@ public final class StartGates {
         return unit.isActive() ? pass(state + restarts) : fail(state + exit + restarts, showUnitStatus(), showLog());
     }
 
-    /** A new invocation ID proves that etcd was restarted. */
+    /** Passes if the unit has a new invocation ID, which proves that etcd was restarted. */
     private GateResult restarted(String stoppedId, HealthObservation observation) {
         String currentId = observation.unit().flatMap(UnitState::invocationId).orElse(null);
         if (currentId == null) {
@@ -192,8 +192,8 @@ public final class StartGates {
     }
 
     /**
-     * A linearizable read proves that the member is connected to a quorum. A learner cannot serve such reads and is
-     * verified by its applied index instead.
+     * Passes if a linearizable read succeeds, which proves that the member is connected to a quorum. A learner cannot
+     * serve such reads and is verified by its applied index instead.
      */
     private GateResult linearizableRead(ClusterView cluster) {
         Optional<MemberStatus> status = cluster.status(memberId);

@@ -194,7 +194,7 @@ public final class StopGates {
                 .map(reason -> fail(reason, InvalidValueScanner.COMPARE_VERSIONS));
     }
 
-    /** An unstarted member can increase the quorum size without being able to vote. */
+    /** Passes if all members have started. An unstarted one can increase the quorum size without being able to vote. */
     private static GateResult allMembersStarted(OtherMembers others) {
         List<Member> members = others.memberList().members();
         List<Member> unstartedMembers =
@@ -265,7 +265,10 @@ public final class StopGates {
                 : fail("Active alarms: " + alarms + ".");
     }
 
-    /** A learner puts load on the leader until it has caught up. The disruption record covers the agents' own joins. */
+    /**
+     * Passes if no other member is a learner, except a standby. A learner puts load on the leader until it has caught
+     * up. The disruption record covers the agents' own joins.
+     */
     private static GateResult noLearnerJoining(OtherMembers others) {
         return noMemberJoining(others.all().stream()
                 .filter(member -> member.learner()

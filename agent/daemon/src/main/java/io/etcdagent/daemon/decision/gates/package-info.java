@@ -1,7 +1,7 @@
 /**
- * The preconditions of operations. The {@link StopGates} must pass before etcd is stopped, the {@link StartGates}
- * verify a member after its start, and the remaining gates guard membership changes, rebuilds and the clearing of the
- * NOSPACE alarm. Gates are pure functions; the operations collect their input.
+ * The conditions for stopping etcd ({@link StopGates}), for accepting a member after its start ({@link StartGates}),
+ * and for membership changes, rebuilds and the clearing of the NOSPACE alarm. Gates perform no I/O; the operations
+ * collect their input.
  *
  * <p>A restart checks its gates three times, because the cluster can change in between:
  *

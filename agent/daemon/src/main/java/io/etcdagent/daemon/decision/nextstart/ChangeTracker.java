@@ -45,7 +45,7 @@ public final class ChangeTracker {
     /** How long a new setup must work. By then, the other agents have connected to the member, and published a failure. */
     static final Duration PROBATION = Duration.ofMinutes(1);
 
-    /** Only a renewed certificate or a changed owner can take effect without a new process. */
+    /** How often a working setup is read. Only a certificate or a file's owner can change it without a new process. */
     private static final Duration WELL_INTERVAL = Duration.ofMinutes(5);
 
     private static final Duration UNWELL_INTERVAL = Duration.ofSeconds(20);
@@ -53,7 +53,7 @@ public final class ChangeTracker {
     /** How long trouble must last before later changes count as repairs. A stop for an edit takes less. */
     static final Duration ONSET = Duration.ofSeconds(10);
 
-    /** More would not fit on a screen. */
+    /** How many changes are described. More would not fit on a screen. */
     private static final int MAX_DETAILS = 4;
 
     private static final String PEER_URLS = "initial-advertise-peer-urls";
@@ -67,7 +67,7 @@ public final class ChangeTracker {
     private Optional<MemberSetup> candidate = Optional.empty();
     private Optional<Finding> finding = Optional.empty();
 
-    /** Empty while the member is well or merely stopped. */
+    /** When the trouble begins to count as lasting. Empty while the member is well or merely stopped. */
     private Optional<Deadline> onset = Optional.empty();
 
     /** The changes at the onset of the trouble; empty until then. */
@@ -224,7 +224,7 @@ public final class ChangeTracker {
         return settings.isEnabled(ForceNewClusterCheck.SETTING);
     }
 
-    /** The first setup needs no probation, because it replaces nothing. */
+    /** Saves a working setup as the last good one after its probation. The first needs none: it replaces nothing. */
     private void consider(MemberSetup current, NextStart nextStart, UnitState unit) {
         MemberSetup saved = good.orElse(null);
         // A change that awaits a restart has not been tried.
@@ -247,7 +247,7 @@ public final class ChangeTracker {
         }
     }
 
-    /** A member that works says nothing about a manifest that the kubelet cannot run, or may have passed over. */
+    /** Returns whether the kubelet cannot run the manifest or may have passed it over, even if the member works. */
     private static boolean isUntriedManifest(NextStart nextStart) {
         return nextStart.sources().pod().isPresent()
                 && (!nextStart.errors().isEmpty()

@@ -197,7 +197,10 @@ final class DataCheck {
                 .concerningFiles(List.of(Path.of(mountPoint)));
     }
 
-    /** A link is no inhibitor and says nothing about the data, but etcd follows it and then usually exits. */
+    /**
+     * Reports a symbolic link at the path of the start inhibitor. A link is no inhibitor and says nothing about the
+     * data, but etcd follows it and then usually exits.
+     */
     private static Optional<PreflightFinding> checkInhibitorLink(NextStart nextStart) {
         Path link = new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.empty()).inhibitorPath();
         return Files.isSymbolicLink(link)

@@ -44,17 +44,17 @@ import java.util.stream.Stream;
  */
 final class EtcdValidator {
 
-    /** A higher exit status means that the process was killed by a signal. */
+    /** The highest status of a normal exit. A higher one means that the process was killed by a signal. */
     private static final int MAX_EXIT_STATUS = 128;
 
-    /** Not even root can create a directory in /proc. */
+    /** The data directory that makes etcd exit after the validation. Not even root can create a directory in /proc. */
     private static final String UNCREATABLE_DIRECTORY = "/proc/etcd-agent-preflight";
 
     private static final Pattern UNRECOGNIZED = Pattern.compile("unrecognized environment variable.*?(ETCD_\\w+)=");
     private static final Pattern FLAG = Pattern.compile("--?([^=]+)(=.*)?", Pattern.DOTALL);
     private static final Pattern LISTEN_URL = Pattern.compile("(https?://[^/]*):\\d+/?");
 
-    /** Omitted because they would make etcd look up peers, use the member's files or change the log format. */
+    /** The settings left out, because etcd would look up peers, use the member's files or change the log format. */
     private static final Set<String> OMITTED_SETTINGS =
             Set.of("discovery-srv", "discovery-srv-name", "enable-log-rotation", "log-format", "log-output", "wal-dir");
 
@@ -150,7 +150,7 @@ final class EtcdValidator {
         return findings;
     }
 
-    /** etcd reports unknown variables but not unknown config keys, so the keys are passed as variables. */
+    /** Returns the config keys that etcd does not know. They are passed as variables, because it reports only those. */
     private List<String> findUnknownKeys(NextStart nextStart, Deadline deadline, ConfigFile file) throws IOException {
         Map<String, String> variables = new HashMap<>();
         file.settings().forEach((key, value) -> {

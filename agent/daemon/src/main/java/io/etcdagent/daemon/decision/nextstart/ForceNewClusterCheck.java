@@ -64,7 +64,7 @@ final class ForceNewClusterCheck {
         return findings;
     }
 
-    /** Only code without branches is proof. Scripts often keep the flag in a branch for disaster recovery. */
+    /** Looks for the flag in a script. Only code without branches is proof: a branch may be for disaster recovery. */
     private static Optional<PreflightFinding> scan(String source, String code) {
         String unconditional = BRANCH.matcher(code).replaceAll("");
         if (unconditional.equals(code)) {

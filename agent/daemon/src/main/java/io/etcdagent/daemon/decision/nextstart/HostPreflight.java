@@ -49,7 +49,7 @@ import org.jspecify.annotations.Nullable;
 /** The preflight for an etcd that runs on this host. Thread-safe. */
 public final class HostPreflight implements Preflight {
 
-    /** Visible only to the unit that loads the credentials (LoadCredential=). */
+    /** The directory of systemd's credentials, which only the unit that loads them can see (LoadCredential=). */
     private static final Path CREDENTIALS = Path.of("/run/credentials");
 
     /** The directories that etcd-agent.service hides from the agent (ProtectHome=, PrivateTmp=). */
@@ -112,7 +112,7 @@ public final class HostPreflight implements Preflight {
         return check(cluster, time.after(VALIDATION_TIMEOUT));
     }
 
-    /** Each part reports its own failure as a note, so that it cannot hide the findings of the others. */
+    /** Runs all checks. Each reports its own failure as a note, so that it cannot hide the findings of the others. */
     private synchronized PreflightReport check(ClusterView cluster, Deadline deadline) {
         List<PreflightFinding> findings = new ArrayList<>();
         Optional<PeerSettings> peerSettings = Optional.empty();
@@ -275,7 +275,7 @@ public final class HostPreflight implements Preflight {
                 .concerningFiles(problem.files());
     }
 
-    /** etcd cannot validate the flags of a pod, because its binary is in the image. */
+    /** Reports a manifest's errors and stray copies. etcd cannot validate the flags, as its binary is in the image. */
     private static List<PreflightFinding> checkPod(NextStart.Pod pod, NextStart nextStart) {
         String host = NodeIdentity.readHostName();
         Step fix = pod.restorable()
@@ -323,7 +323,7 @@ public final class HostPreflight implements Preflight {
                 .toList();
     }
 
-    /** Peers connect to a member only through the URLs in the member list. */
+    /** Checks that etcd would still advertise and listen on its listed peer URLs, the only ones that peers dial. */
     private static List<PreflightFinding> checkPeerUrls(NextStart nextStart, ClusterView cluster) {
         Optional<Member> member = cluster.localMember();
         if (member.isEmpty()) {
@@ -393,7 +393,7 @@ public final class HostPreflight implements Preflight {
                 .toList();
     }
 
-    /** etcd ignores flags and variables if it has a config file (etcdmain/config.go). */
+    /** Reports what etcd ignores if it has a config file: flags, variables (etcdmain/config.go) and misplaced keys. */
     private static List<PreflightFinding> checkIgnoredSettings(NextStart nextStart) {
         if (nextStart.configFile().isEmpty()) {
             return List.of();

@@ -66,7 +66,7 @@ public record PreflightFinding(
         SETTINGS_REJECTED(Severity.FATAL),
         POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),
         VALIDATION_CRASHED(Severity.PREDICTED),
-        /** This is no proof, because the host command may lack a flag that the container gets. */
+        /** etcd rejects the host command. This is no proof, because it may lack a flag that the container gets. */
         HOST_COMMAND_REJECTED(Severity.PREDICTED),
         INVALID_CERTIFICATE(Severity.PREDICTED),
         NO_DATABASE(Severity.PREDICTED),

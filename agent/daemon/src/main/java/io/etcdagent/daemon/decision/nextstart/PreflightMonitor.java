@@ -29,19 +29,19 @@ import org.jspecify.annotations.Nullable;
  */
 public final class PreflightMonitor implements AutoCloseable {
 
-    /** Settings rarely change. */
+    /** The time between checks while no problem is known. Settings rarely change. */
     private static final Duration CHECK_INTERVAL = Duration.ofMinutes(5);
 
-    /** At boot, etcd's disk may be mounted after this agent has started. */
+    /** The delay before the first check. At boot, etcd's disk may be mounted after this agent has started. */
     private static final Duration INITIAL_DELAY = Duration.ofSeconds(30);
 
-    /** A warning must clear soon after its cause has been fixed. */
+    /** The time between checks during a warning, which must clear soon after its cause has been fixed. */
     private static final Duration WARNING_CHECK_INTERVAL = Duration.ofSeconds(30);
 
-    /** A critical finding marks the node as degraded, so it must clear promptly once its cause is fixed. */
+    /** The time between checks during a critical finding, which marks the node as degraded until it clears. */
     private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 
-    /** Bounds the memory used by pending requests while a check hangs. */
+    /** How many requests may wait, which bounds their memory while a check hangs. */
     private static final int MAX_PENDING_REFRESHES = 100;
 
     private final Runnable rememberVolumes;
@@ -62,7 +62,7 @@ public final class PreflightMonitor implements AutoCloseable {
      */
     private @Nullable String servingInvocationId;
 
-    /** The same for the last invocation that could not connect to its peers. */
+    /** The last invocation that could not connect to its peers. Confined to the health check thread. */
     private String isolatedInvocationId = "";
 
     private boolean firstPoll = true;

@@ -31,7 +31,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class RollbackCheck {
 
-    /** Ends before the rescue timer's limit of 30 seconds. */
+    /** The timeout for reading the WAL, which ends before the rescue timer's limit of 30 seconds. */
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(20);
 
     private static final Logger log = LoggerFactory.getLogger(RollbackCheck.class);

@@ -27,7 +27,7 @@ import java.util.stream.Stream;
  */
 record StartupInput(String name, List<String> values, List<Path> files, List<Path> origins) {
 
-    /** Larger files are compared by their metadata, so that a periodic check stays cheap. */
+    /** The largest file that is hashed. Larger ones are compared by their metadata, to keep a periodic check cheap. */
     private static final long MAX_HASHED_BYTES = 1 << 20;
 
     static StartupInput ofFiles(String name, List<Path> files) {

@@ -1,4 +1,7 @@
-/** Spells the commands that the planner, the gates and the operations print. */
+/**
+ * The steps and etcdctl commands that the planner, the gates and the operations share. The {@code spelling} package
+ * turns them into command lines.
+ */
 @NullMarked
 package io.etcdagent.daemon.decision.steps;
 

@@ -22,7 +22,7 @@ public record Alarm(MemberId member, String kind) {
     /** The names of etcd's {@code AlarmType} values, by number. jetcd's generated enum lacks {@code CORRUPT}. */
     private static final List<String> KINDS = List.of("NONE", "NOSPACE", "CORRUPT");
 
-    /** Larger than any realistic cluster size. Each member can raise one alarm of each type. */
+    /** The most alarms kept per type. Each member can raise one, and no realistic cluster has this many members. */
     static final int MAX_PER_TYPE = 10;
 
     /**

@@ -24,7 +24,7 @@ final class BoundedRange {
     private static final int MAX_NAME_BYTES = 128;
     private static final int MAX_RANGE_BYTES = 1 << 20;
 
-    /** Leaves room for the response header and the key. */
+    /** The size limit of a response with one key: the largest value, plus room for the header and the key. */
     private static final int MAX_SINGLE_KEY_BYTES = KeyValue.MAX_VALUE_BYTES + (4 << 10);
 
     private final RpcInvoker rpc;

@@ -37,9 +37,7 @@ public record CertificateInfo(
     private static final String CLIENT_AUTHENTICATION = "1.3.6.1.5.5.7.3.2";
     private static final String ANY_EXTENDED_KEY_USAGE = "2.5.29.37.0";
 
-    /**
-     * Certificates before X.509 v3 have no extensions, so they cannot be marked as a CA (RFC 5280, section 4.1.2.1).
-     */
+    /** The first X.509 version with extensions, which a certificate needs to be marked as a CA (RFC 5280, 4.1.2.1). */
     private static final int VERSION_WITH_EXTENSIONS = 3;
 
     /** Returns the certificates of a PEM file in file order. The list is never empty. */

@@ -40,7 +40,7 @@ public class EtcdHttp {
 
     private static final Logger log = LoggerFactory.getLogger(EtcdHttp.class);
 
-    /** About ten times the number of samples that any caller selects from a real etcd. */
+    /** The most samples kept from a metrics page: about ten times what any caller selects from a real etcd. */
     private static final int MAX_SAMPLES = 2000;
 
     private static final Pattern STATUS_LINE = Pattern.compile("HTTP/1\\.\\d ([1-5]\\d\\d)\\b");
@@ -58,7 +58,10 @@ public class EtcdHttp {
         /** There was no answer or no route. */
         CONNECT,
         REFUSED,
-        /** With TLS 1.3, a server that rejects the client certificate may close before its alert can be read. */
+        /**
+         * The TLS handshake failed. With TLS 1.3, a server that rejects the client certificate may close before its
+         * alert can be read.
+         */
         HANDSHAKE,
         /** The server has closed the connection, or sent an alert, instead of a response. */
         RESPONSE,
@@ -215,7 +218,7 @@ public class EtcdHttp {
         return UrlHost.of(endpoint).replaceFirst("^\\[(.*)\\]$", "$1");
     }
 
-    /** Uses the same certificates, cipher suites and host name verification as the gRPC connections. */
+    /** Wraps the socket in TLS, with the same certificates, cipher suites and host name verification as for gRPC. */
     private Socket wrapWithTls(Socket plainSocket, String host, int port, boolean requireCa) throws IOException {
         if (tls.isEmpty() && requireCa) {
             throw new IOException("no certificate authority is configured");

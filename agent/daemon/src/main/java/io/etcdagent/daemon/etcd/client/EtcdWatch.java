@@ -36,10 +36,10 @@ import org.jspecify.annotations.Nullable;
 /** A watch on a dedicated gRPC stream, so that canceling the stream also removes the watcher on the server. */
 final class EtcdWatch {
 
-    /** Applies only to the login of an asynchronous watch; the watch itself never times out. */
+    /** How long the login for an asynchronous watch may take. The watch itself never times out. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
 
-    /** Bounds memory use, because the deletion of a prefix yields one event per key. */
+    /** The most keys passed to a listener at once. It bounds memory use: deleting a prefix yields an event per key. */
     private static final int MAX_KEYS_PER_CALLBACK = 256;
 
     private static final WatchResponse END_OF_STREAM = WatchResponse.newBuilder()
@@ -241,8 +241,8 @@ final class EtcdWatch {
     }
 
     /**
-     * Requests the next response only after the previous one is consumed, which bounds memory use. etcd buffers the
-     * pending changes, and cancels the watch if they are compacted first.
+     * A pull-based watch, which bounds memory use by requesting a response only after the previous one is consumed.
+     * etcd buffers the pending changes, and cancels the watch if they are compacted first.
      */
     private final class BlockingWatch implements WatchStream {
 
@@ -270,7 +270,7 @@ final class EtcdWatch {
             return readChanges(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
         }
 
-        /** Skips progress notifications. */
+        /** Returns the next batch that has changes, skipping progress notifications. */
         private WatchBatch readChanges(BlockingRead<WatchBatch> read) throws EtcdException {
             WatchBatch batch = readBatch(read);
             while (!batch.hasChanges()) {

@@ -22,7 +22,7 @@ import java.util.function.Supplier;
 /** The gRPC implementation of {@link EtcdConnections}. The caller owns the event loops and the executor. */
 public final class GrpcConnections implements EtcdConnections {
 
-    /** Shorter than gRPC's default of 20 s, so that a recovered host is retried sooner. */
+    /** How long connecting may take. It is below gRPC's default of 20 s, so that a recovered host is retried sooner. */
     private static final int CONNECT_TIMEOUT_MILLIS = 3_000;
 
     /**
@@ -31,10 +31,10 @@ public final class GrpcConnections implements EtcdConnections {
      */
     private static final long KEEPALIVE_TIME_SECONDS = 10;
 
-    /** gRPC also uses this value for TCP_USER_TIMEOUT. */
+    /** How long to wait for the answer to a keepalive ping. gRPC also uses this value for TCP_USER_TIMEOUT. */
     private static final long KEEPALIVE_TIMEOUT_SECONDS = 5;
 
-    /** A fixed window saves memory. By default, gRPC would grow it to 8 MiB during a snapshot. */
+    /** The HTTP/2 flow control window. It is fixed to save memory: gRPC would grow it to 8 MiB during a snapshot. */
     private static final int FLOW_CONTROL_WINDOW_BYTES = 1 << 20;
 
     private static final long CLOSE_TIMEOUT_SECONDS = 2;

@@ -12,7 +12,7 @@ import java.util.HexFormat;
  */
 public record KeyValue(String key, String value, long createRevision, long modRevision, long lease, boolean oversized) {
 
-    /** Large enough for a rollout in which every member has failed. */
+    /** The size limit of a value, which is large enough for a rollout in which every member has failed. */
     public static final int MAX_VALUE_BYTES = 128 << 10;
 
     public KeyValue(String key, String value, long createRevision, long modRevision, long lease) {

@@ -44,7 +44,7 @@ final class RpcInvoker {
 
     private static final Metadata.Key<String> TOKEN_HEADER = Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
 
-    /** Same as gRPC's default. */
+    /** The size limit of a response unless the call sets its own. It equals gRPC's default. */
     private static final int DEFAULT_MAX_RESPONSE_BYTES = 4 << 20;
 
     private static final String PLACEHOLDER_TOKEN = "login-required";
@@ -68,7 +68,7 @@ final class RpcInvoker {
     private final GrpcErrorMapper errors;
     private final ReentrantLock loginLock = new ReentrantLock();
 
-    /** Null until the first login. */
+    /** The authentication token, or null before the first login and while authentication is disabled. */
     private volatile @Nullable String token;
 
     /** Whether the member rejected the current token, or an unauthenticated call. */

@@ -27,7 +27,7 @@ import java.util.stream.Stream;
  */
 public class TcpStatistics {
 
-    /** Linux sends a lost SYN again after one second (RFC 6298, section 2.1). */
+    /** How long to wait for the answer to a first SYN. Linux resends it after one second (RFC 6298, section 2.1). */
     public static final Duration FIRST_ANSWER = Duration.ofMillis(900);
 
     private static final String ESTABLISHED = "01";
@@ -122,7 +122,7 @@ public class TcpStatistics {
         }
     }
 
-    /** procfs prints an address as 32-bit words in the host's byte order (proc_net(5)). */
+    /** Formats an address as procfs prints it: as 32-bit words in the host's byte order (proc_net(5)). */
     private static String toProcFormat(InetAddress address) {
         IntBuffer words = ByteBuffer.wrap(address.getAddress())
                 .order(ByteOrder.nativeOrder())

@@ -25,7 +25,7 @@ import org.slf4j.LoggerFactory;
 /** The registry of live agents. Each agent maintains its own entry in etcd under a lease. */
 public final class AgentRegistry implements AutoCloseable {
 
-    /** Lenient, because the registry must show the agents of all versions. */
+    /** The format of an agent's entry. It is lenient, because the registry must show the agents of all versions. */
     public static final ValueFormat<AgentView> FORMAT = ValueFormat.lenient(AgentView.class, (agent, name) -> {
         require("memberId", FieldRules.isHexId(name) && agent.memberId().equals(name));
         require("memberName", FieldRules.isLine(agent.memberName()));
@@ -49,8 +49,8 @@ public final class AgentRegistry implements AutoCloseable {
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(500);
 
     /**
-     * Limits how long it takes to detect that the local member or the cluster key was replaced. Must be shorter than
-     * the rollout planner's timeout for agent registration.
+     * How often to check whether the local member or the cluster key was replaced. Must be shorter than the rollout
+     * planner's timeout for agent registration.
      */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(3);
 

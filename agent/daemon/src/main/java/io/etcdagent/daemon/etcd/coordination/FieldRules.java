@@ -22,7 +22,7 @@ public final class FieldRules {
     public static final int MAX_REASON_LENGTH = 500;
     public static final Duration MAX_SETTLE_TIME = Duration.ofHours(1);
 
-    /** Leaves room for the subject of a client certificate. */
+    /** The length limit of a line of text, which leaves room for the subject of a client certificate. */
     public static final int MAX_LINE_LENGTH = 2000;
 
     private static final Pattern HOOK_NAME = Pattern.compile("[a-z0-9][a-z0-9._-]{0,254}");
@@ -61,7 +61,10 @@ public final class FieldRules {
         return matches(VERSION, text);
     }
 
-    /** A rollout can be forged, so it must not override the gates that protect the other members. */
+    /**
+     * Returns whether the overrides are absent or exactly those allowed for a rollout. A rollout can be forged, so it
+     * must not override the gates that protect the other members.
+     */
     public static boolean isRolloutOverrides(@Nullable List<String> gates) {
         return gates == null || gates.equals(ROLLOUT_OVERRIDES);
     }

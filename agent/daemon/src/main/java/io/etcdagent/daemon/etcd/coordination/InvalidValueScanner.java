@@ -97,7 +97,7 @@ public final class InvalidValueScanner {
 
     private static final Logger log = LoggerFactory.getLogger(InvalidValueScanner.class);
 
-    /** Invalid keys beyond this limit are reported after the first ones have been removed. */
+    /** The most invalid keys reported per section. The others are reported once these have been removed. */
     private static final int MAX_FINDINGS_PER_SECTION = 10;
 
     private final EtcdFailover etcd;

@@ -26,7 +26,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class RestartLock {
 
-    /** Long enough to survive a leader election, but short enough that a dead holder does not block others for long. */
+    /** The TTL of a claim's lease. It outlasts an election, but does not let a dead holder block others for long. */
     public static final Duration LEASE_TTL = Duration.ofSeconds(30);
 
     private static final Logger log = LoggerFactory.getLogger(RestartLock.class);

@@ -58,9 +58,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
      */
     private static final Duration INITIAL_BACKOFF = Duration.ofMillis(300);
 
-    /**
-     * Limits how stale an entry can be. A partitioned member keeps its watches open for a while without sending events.
-     */
+    /** How long an entry is cached at most. A partitioned member keeps its watches open but silent for a while. */
     private static final Duration CACHE_TTL = Duration.ofMinutes(1);
 
     /** Bounds the cache, because some cache keys are derived from untrusted values in etcd. */
@@ -109,7 +107,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     private Deadline nextWatchAttempt;
     private int nextMemberIndex;
 
-    /** Doubled after each failure, because every failed login costs etcd an expensive password check. */
+    /** The delay before a retry. It doubles each time, because a failed login costs etcd a slow password check. */
     private Duration backoff = INITIAL_BACKOFF;
 
     /**

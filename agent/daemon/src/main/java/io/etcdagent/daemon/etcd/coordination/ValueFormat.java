@@ -26,7 +26,7 @@ public final class ValueFormat<T extends Record> {
 
     private static final int MAX_DEPTH = 16;
 
-    /** Limits the heap that a parsed value occupies. A rollout needs up to 300 elements per member. */
+    /** The most JSON elements in a value, which bounds its heap use. A rollout needs up to 300 per member. */
     private static final int MAX_ELEMENTS = 4096;
 
     private final Class<T> type;

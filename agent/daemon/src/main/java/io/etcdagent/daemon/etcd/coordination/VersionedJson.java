@@ -17,7 +17,7 @@ public final class VersionedJson {
 
     private static final Pattern VERSION_FIELD = Pattern.compile("\"version\"\\s*:\\s*\\d+\\s*,");
 
-    /** Used to read the version first. Boxed, because a missing {@code int} would be read as 0. */
+    /** A value's version, which is read first. It is boxed, because a missing {@code int} would be read as 0. */
     @Json
     public record VersionHeader(Integer version) {}
 

@@ -1,7 +1,7 @@
 /**
- * Coordination between agents through etcd. The {@link RestartLock} orders the competing agents. The {@link
- * DisruptionRecord} names the member that is down for maintenance and blocks all other stops. The {@link AgentRegistry}
- * lists the live agents.
+ * Coordination between agents through keys in etcd, and the validation of their values. The {@link RestartLock} orders
+ * competing agents, the {@link DisruptionRecord} blocks all other stops while a member is down for maintenance, and the
+ * {@link AgentRegistry} lists the live agents.
  */
 @NullMarked
 package io.etcdagent.daemon.etcd.coordination;

@@ -46,7 +46,7 @@ public final class DataReader {
      */
     private static final int MAX_READS = 3;
 
-    /** See {@link #MAX_READS}. */
+    /** The maximum number of concurrent watches. See {@link #MAX_READS} for the memory budget. */
     private static final int MAX_WATCHES = 2;
 
     /** The memory budget for the per-prefix statistics. If it is exceeded, the smallest prefixes are merged. */

@@ -26,7 +26,7 @@ final class JsonLinesWriter {
 
     private static final int FLUSH_BYTES = 32 * 1024;
 
-    /** A multiple of three, so that the base64 chunks can be concatenated without padding. */
+    /** How many bytes are encoded at once: a multiple of three, so that the base64 chunks join without padding. */
     private static final int BASE64_CHUNK_BYTES = 3 * 4096;
 
     private final Output output;

@@ -25,7 +25,7 @@ final class KeyScanner {
     private static final Duration PAGE_TIMEOUT = Duration.ofSeconds(30);
     private static final byte[] NO_KEY = {};
 
-    /** The next page is prefetched only if the current one is at most 1/4 of the maximum size. */
+    /** The share of the maximum page size (1/4) that a page may have for the next one to be prefetched. */
     private static final int PREFETCH_DIVISOR = 4;
 
     /** Receives the scanned keys in order. */

@@ -35,8 +35,8 @@ final class PagePlanner {
     record PageSizes(int initialKeys, int maxKeys, int targetBytes, int maxBytes) {
 
         /**
-         * Sized for a 32 MiB heap. The key limit bounds the work wasted on an oversized page, which occurs when large
-         * values follow small ones. The byte limit fits the largest request that etcd accepts by default ({@code
+         * The limits for a 32 MiB heap. The key limit bounds the work wasted on an oversized page, which occurs when
+         * large values follow small ones. The byte limit fits the largest request that etcd accepts by default ({@code
          * --max-request-bytes}, 1.5 MiB).
          */
         static final PageSizes DEFAULT = new PageSizes(16, 2048, 256 * 1024, 2 << 20);

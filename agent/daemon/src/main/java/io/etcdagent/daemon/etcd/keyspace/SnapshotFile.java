@@ -34,7 +34,7 @@ public final class SnapshotFile {
     /** The disk space to leave free for other writers. */
     private static final long MIN_FREE_BYTES = 16L << 20;
 
-    /** Long enough to transfer 8 GiB, etcd's recommended maximum database size, at about 2.5 MB/s. */
+    /** How long a download may take: enough for 8 GiB, etcd's recommended maximum database size, at 2.5 MB/s. */
     private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(1);
 
     private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);

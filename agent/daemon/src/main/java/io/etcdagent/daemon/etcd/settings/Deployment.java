@@ -15,7 +15,10 @@ import java.util.Optional;
  */
 public record Deployment(Optional<UnitName> unit, List<String> hostCommand, Path stateDirectory) {
 
-    /** Copies etcd and its tools out of an image. A failed container may be gone. Podman has the same commands. */
+    /**
+     * The command that copies etcd and its tools out of an image, because a failed container may be gone. Podman has
+     * the same commands.
+     */
     public static final String COPY_COMMAND =
             "docker cp $(docker create --name etcd-copy IMAGE etcd):/usr/local/bin/. /opt/etcd && docker rm etcd-copy";
 }

@@ -34,7 +34,7 @@ public record LastRun(String program, List<String> files, Map<String, String> va
 
     private static final String ORIGIN = " when etcd last ran";
 
-    /** The agent falls back on etcdctl's TLS files, see {@link LocalMember}. */
+    /** The variables that name etcdctl's TLS files, on which the agent falls back; see {@link LocalMember}. */
     private static final List<String> ETCDCTL_VARIABLES = List.of("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY");
 
     private static AtomicFile file(Path stateDirectory) {
@@ -54,7 +54,7 @@ public record LastRun(String program, List<String> files, Map<String, String> va
         }
     }
 
-    /** A failure is ignored, because the next discovery tries again. */
+    /** Writes this record to the state directory. A failure is ignored, because the next discovery tries again. */
     void save(Path stateDirectory) {
         try {
             file(stateDirectory).writeIfOwner(Messages.toJson(this));
@@ -97,7 +97,7 @@ public record LastRun(String program, List<String> files, Map<String, String> va
                         .toList());
     }
 
-    /** force-new-cluster is meant for one start, so it says nothing about the next. */
+    /** Returns whether a setting is saved. force-new-cluster is not, because it is meant for a single start. */
     private static boolean isRemembered(String name) {
         return EtcdSettings.isPrintable(name) && !name.equals("force-new-cluster") && !name.equals("config-file");
     }

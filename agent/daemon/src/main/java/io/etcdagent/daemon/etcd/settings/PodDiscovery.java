@@ -64,7 +64,7 @@ final class PodDiscovery {
         }
     }
 
-    /** Discovers the member. A process has no say in that, because any user can start one. */
+    /** Discovers the member from the manifest. Running processes are ignored, because any user can start one. */
     DiscoveryResult discover() {
         try {
             Reading reading = read();
@@ -141,7 +141,7 @@ final class PodDiscovery {
                 List.of());
     }
 
-    /** Shows whether the kubelet has applied the manifest. */
+    /** Returns the command of the etcd that root runs, which shows whether the kubelet has applied the manifest. */
     private Optional<EtcdCommand> readRunningCommand(PodManifest manifest) {
         return EtcdDiscovery.readProcFile(proc, new EtcdProcesses(proc).findOfRoot(), "cmdline")
                 .map(argv -> new EtcdCommand(

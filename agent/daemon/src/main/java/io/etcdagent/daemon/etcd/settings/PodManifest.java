@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  */
 record PodManifest(String text, String image, EtcdCommand command, Map<Path, Path> volumes) {
 
-    /** kubeadm's manifest has 3 KiB. */
+    /** The size limit of a manifest. kubeadm's has 3 KiB. */
     private static final int MAX_BYTES = 256 << 10;
 
     private static final int MAX_NEIGHBORS = 100;

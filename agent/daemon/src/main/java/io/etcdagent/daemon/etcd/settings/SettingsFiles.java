@@ -22,7 +22,7 @@ import java.util.TreeSet;
  */
 final class SettingsFiles {
 
-    /** Whatever is in these directories was written since the boot (file-hierarchy(7)). */
+    /** The directories that a reboot empties (file-hierarchy(7)). */
     private static final List<String> VOLATILE_DIRECTORIES = List.of("/run", "/var/run", "/dev/shm");
 
     /**
@@ -115,7 +115,7 @@ final class SettingsFiles {
         return entry.path().matches(".*[*?\\[].*");
     }
 
-    /** A glob expands to the files that match it now or did at the last run, sorted by name. */
+    /** Returns the entry's files. A glob expands to those that match it now or did at the last run, sorted by name. */
     private List<Path> resolve(EnvironmentFileEntry entry) {
         Path path = Path.of(entry.path());
         Path directory = path.getParent();
@@ -199,8 +199,9 @@ final class SettingsFiles {
     }
 
     /**
-     * A file on a disk was deleted for good unless the start runs something that could write it again. Without an optional
-     * one, etcd would start with its defaults, so the stop must also run something that could have deleted it.
+     * Returns whether the unit's next start may create the missing file. A file on a disk was deleted for good unless
+     * the start runs something that could write it again. Without an optional one, etcd would start with its defaults,
+     * so the stop must also run something that could have deleted it.
      */
     private boolean mayBeWrittenAtStart(MissingFile file) {
         boolean existed = lastRun.filter(run -> run.files().contains(file.path().toString()))

@@ -21,7 +21,7 @@ import org.slf4j.Logger;
  */
 public final class FileReloader<T> {
 
-    /** Much shorter than the health check interval, so every health check can pick up a renewal. */
+    /** The least time between checks of the files. It is short enough for every health check to see a renewal. */
     private static final Duration CHECK_INTERVAL = Duration.ofSeconds(2);
 
     private final String name;

@@ -1,4 +1,7 @@
-/** Loads certificates and keys from files, and reloads them when they are renewed. */
+/**
+ * Reloads certificates and keys when their files are renewed, and extracts the names from a certificate. The parsing of
+ * PEM files belongs in {@code protocol.tls}.
+ */
 @NullMarked
 package io.etcdagent.daemon.host.certificates;
 

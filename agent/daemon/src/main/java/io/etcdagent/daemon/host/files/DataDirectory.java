@@ -49,7 +49,7 @@ public final class DataDirectory {
     /** The owner of the start inhibitor on a host whose member has left the cluster. */
     public static final String LEAVE_OWNER = "leave";
 
-    /** With the name of a member, the owner of the start inhibitor while that member's host rebuilds the cluster. */
+    /** The prefix of the start inhibitor's owner during a rebuild. The name of the rebuilding member follows it. */
     private static final String REBUILD_OWNER_PREFIX = "rebuild-on-";
 
     private static final String MEMBER = "member";
@@ -59,7 +59,7 @@ public final class DataDirectory {
     /** The restore tool's directory in the staging directory. Some versions of the tool reject one that exists. */
     private static final String RESTORED = "restored";
 
-    /** Created in the staging directory once the old data has been moved aside. */
+    /** The marker that is created in the staging directory once the old data has been moved aside. */
     private static final String OLD_DATA_MOVED = "old-data-moved";
 
     /** The files that etcd keeps in its WAL directory: segments, preallocated segments and backups of repaired ones. */

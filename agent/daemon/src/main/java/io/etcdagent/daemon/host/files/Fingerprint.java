@@ -7,8 +7,8 @@ import java.nio.file.attribute.FileTime;
 import java.util.Map;
 
 /**
- * Changes when a file is written or replaced, when its permissions change, and when an entry is added to or removed from
- * a directory. Taking one does not read the file.
+ * The attributes that reveal a change to a file without reading it. They change when it is written or replaced, when
+ * its permissions change, and when an entry is added to or removed from a directory.
  *
  * @param attributes empty if the file is missing or inaccessible
  */

@@ -77,8 +77,8 @@ public final class EtcdProcesses {
     }
 
     /**
-     * Both conditions are needed. A setuid program can take all of root's user IDs, and a process that is root in its own
-     * user namespace was executed with the ID 0.
+     * Returns whether the process both runs as root and was executed by root. Neither suffices: a setuid program can
+     * take all of root's user IDs, and root of another user namespace executes with the ID 0.
      */
     private boolean isOfRoot(long pid) {
         try {
@@ -90,7 +90,10 @@ public final class EtcdProcesses {
         }
     }
 
-    /** The vector consists of pairs of a type and a value. That of a 32-bit program, which etcd is not, has no match. */
+    /**
+     * Returns whether the auxiliary vector, a list of type and value pairs, has 0 as the real user ID. That of a 32-bit
+     * program, which etcd is not, has no match.
+     */
     private boolean wasExecutedByRoot(long pid) throws IOException {
         LongBuffer vector = ByteBuffer.wrap(Files.readAllBytes(proc.resolve(pid + "/auxv")))
                 .order(ByteOrder.nativeOrder())
@@ -103,7 +106,10 @@ public final class EtcdProcesses {
         return false;
     }
 
-    /** Other users can create a PID namespace only together with a user namespace (pid_namespaces(7)). */
+    /**
+     * Returns whether the process is in a container that root has created. Other users can create a PID namespace only
+     * together with a user namespace (pid_namespaces(7)).
+     */
     private boolean isInContainerOfRoot(long pid) {
         try {
             return sharesNamespace(pid, "user") && !sharesNamespace(pid, "pid");

@@ -27,12 +27,12 @@ import java.util.regex.Pattern;
  */
 record PodLog(Path file, int restarts, Instant modified) {
 
-    /** Unlike that of any other pod, the UID of a static pod is a hash without dashes. */
+    /** Matches the log directory of etcd's static pod. Only a static pod has a hash without dashes as its UID. */
     private static final Pattern POD_DIRECTORY = Pattern.compile("kube-system_etcd-.+_[0-9a-f]{32}");
 
     private static final Pattern FILE_NAME = Pattern.compile("(\\d{1,9})\\.log");
 
-    /** The time, the stream, whether the line is partial or full, and its text. */
+    /** Matches a log record: the time, the stream, whether the line is partial or full, and its text. */
     private static final Pattern RECORD = Pattern.compile("(\\S+) std(?:out|err) ([PF])\\S* ?(.*)", Pattern.DOTALL);
 
     /**

@@ -99,7 +99,7 @@ public final class StaticPod implements EtcdUnit, RescueTimer {
                         0);
     }
 
-    /** A full or failing disk for the logs must not hide whether etcd runs. */
+    /** Returns the latest log, or empty on an error, because a failing log disk must not hide whether etcd runs. */
     private Optional<PodLog> findLog() {
         try {
             return PodLog.findLatest(logs);

@@ -22,7 +22,7 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
     private static final List<String> UNIT_DIRECTORIES = List.of(
             "etc/systemd/system", "run/systemd/system", "usr/local/lib/systemd/system", "usr/lib/systemd/system");
 
-    /** Every daemon-reload replaces the generators' directories in here (systemd.generator(7)). */
+    /** The directory that reveals a daemon-reload, which replaces the generators' output (systemd.generator(7)). */
     private static final String RUNTIME_DIRECTORY = "run/systemd";
 
     private record Entry(ServiceDefinition definition, ProcessHandle process, List<Fingerprint> inputs) {}
@@ -30,7 +30,7 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
     private final ServiceDefinition.Reader systemd;
     private final Path root;
 
-    /** Only the latest answer is kept, so that the definitions of two units are never compared across time. */
+    /** The latest answer. No other is kept, so that the definitions of two units are never compared across time. */
     private volatile @Nullable Entry latest;
 
     /**
@@ -65,7 +65,10 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
         return definition;
     }
 
-    /** A generated unit, such as a Quadlet, has a source that is not among its files. */
+    /**
+     * Returns whether the definition may be cached: the service runs, needs no reload, and is not generated. A
+     * generated unit, such as a Quadlet, has a source that is not among its files.
+     */
     private boolean isReusable(ServiceDefinition definition) {
         String generated = root.resolve(RUNTIME_DIRECTORY) + "/generator";
         return definition.mainPid() > 0
@@ -73,13 +76,16 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
                 && definition.unitFiles().stream().noneMatch(file -> file.startsWith(generated));
     }
 
-    /** systemd notices a new drop-in directory only some time later, so its answer can change while no file does. */
+    /**
+     * Returns whether no input has changed since systemd's last reload. systemd notices a new drop-in directory only
+     * some time later, so its answer can change while no file does.
+     */
     private static boolean isReloadedAfterLastChange(List<Fingerprint> inputs) {
         FileTime reload = inputs.get(0).changeTime();
         return inputs.stream().allMatch(input -> input.changeTime().compareTo(reload) <= 0);
     }
 
-    /** The runtime directory is the first element. */
+    /** Returns the fingerprints of the paths that the definition depends on, with the runtime directory first. */
     private List<Fingerprint> fingerprint(UnitName unit, List<String> unitFiles) {
         Stream<Path> directories = UNIT_DIRECTORIES.stream()
                 .map(root::resolve)

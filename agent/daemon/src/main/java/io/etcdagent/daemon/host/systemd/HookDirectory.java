@@ -19,7 +19,7 @@ import java.util.regex.Pattern;
  */
 record HookDirectory(Path directory, Set<Integer> allowedOwners) {
 
-    /** The length limit keeps the unit name within systemd's maximum of 255 characters. */
+    /** Matches a valid hook name. Its length keeps the unit name within systemd's maximum of 255 characters. */
     private static final Pattern NAME_PATTERN = Pattern.compile("[a-z0-9][a-z0-9._-]{0,199}");
 
     /** File mode bits (inode(7)). */

@@ -18,7 +18,7 @@ import java.util.logging.Logger;
  */
 public final class JournalLogFormatter extends Formatter {
 
-    /** journald starts a new entry after 48 KiB (LineMax=), and a character takes up to three bytes. */
+    /** The most characters in a line. Each takes up to three bytes, and journald splits at 48 KiB (LineMax=). */
     private static final int MAX_LINE_LENGTH = 15_000;
 
     // The log manager holds loggers only weakly, and a collected logger loses its level.

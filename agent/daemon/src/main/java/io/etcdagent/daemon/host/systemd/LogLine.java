@@ -21,7 +21,7 @@ import java.util.regex.Pattern;
  */
 public record LogLine(String text, String message, boolean fatal) {
 
-    /** Bounds the cost of pattern matching. Longer messages are truncated in the middle. */
+    /** The length above which a message is truncated in the middle, to bound the cost of pattern matching. */
     public static final int MAX_MESSAGE_LENGTH = 2048;
 
     private static final Pattern ZAP_RECORD = Pattern.compile("\\{\"level\":\"|\\d{4}-\\S+\\t[a-z]+\\t");

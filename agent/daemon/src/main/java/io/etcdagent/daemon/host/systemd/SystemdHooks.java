@@ -26,17 +26,17 @@ import org.jspecify.annotations.Nullable;
  */
 public final class SystemdHooks implements Hooks {
 
-    /** The reboot hook is opt-in: root has to install it. */
+    /** The advice on how to install the reboot hook, which is opt-in. */
     private static final String REBOOT_HOOK_HINT =
             ". To allow the agent to reboot this host, run as root: install -m 0755"
                     + " /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/";
 
-    /** systemctl cannot pass an argument to a unit, so etcd-agent-hook@.service reads it from this file. */
+    /** The file from which etcd-agent-hook@.service reads the hook's argument, which systemctl cannot pass. */
     private static final Path TARGET_VERSION_FILE = Path.of("/run/etcd-agent/target-version");
 
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
 
-    /** Must exceed the unit's TimeoutStopSec. */
+    /** How long to wait for a hook's unit to stop. Must exceed the unit's TimeoutStopSec. */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(40);
 
     private static final List<String> PROPERTIES =
@@ -94,7 +94,7 @@ public final class SystemdHooks implements Hooks {
         return new UnitName(type.unitName(executableName(name)));
     }
 
-    /** All variants of the reboot hook share one executable. */
+    /** Returns the file name of a hook. All variants of the reboot hook share one executable. */
     private static String executableName(String name) {
         return OperationRequest.isRebootHook(name) ? OperationRequest.REBOOT : name;
     }
@@ -186,7 +186,7 @@ public final class SystemdHooks implements Hooks {
         private final String name;
         private final UnitName unit;
 
-        /** Null until systemd has assigned an invocation ID. */
+        /** The reader of the hook's output, or null until systemd has assigned an invocation ID. */
         private Journalctl.@Nullable Follower output;
 
         SystemdHook(String name) {

@@ -15,10 +15,10 @@ import java.util.Map;
  */
 final class AbsenceTracker {
 
-    /** Exceeds the time that a large server needs to reboot. */
+    /** How long a member must be gone to count as absent: longer than a large server needs to reboot. */
     static final Duration MIN_ABSENCE = Duration.ofMinutes(15);
 
-    /** Allows for a planned reboot that installs firmware or checks file systems. */
+    /** How long a planned reboot may keep a host silent. It may install firmware or check file systems. */
     static final Duration MAX_PLANNED_ABSENCE = Duration.ofHours(1);
 
     private Map<MemberId, Long> absentSinceNanos = Map.of();

@@ -41,7 +41,7 @@ public final class ClusterAccess {
     private final EtcdFailover coordinationClient;
     private final SharedState sharedState;
 
-    /** Confined to the thread of the shared state. */
+    /** Whether the last poll saw a membership change in progress. Confined to the thread of the shared state. */
     private boolean membershipChanging;
 
     /** Creates the clients without contacting etcd. */

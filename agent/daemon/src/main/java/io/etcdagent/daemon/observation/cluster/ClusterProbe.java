@@ -66,7 +66,10 @@ public final class ClusterProbe {
     /** Connect timeout for probing the ports of an unresponsive member. */
     private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
 
-    /** The least age of a list that this agent has never seen confirmed. Nobody installs it in the first minute of an outage. */
+    /**
+     * The age assumed for a member list that this agent has never seen confirmed. It is a lower bound, because nobody
+     * installs the agent in the first minute of an outage.
+     */
     private static final Duration STORED_LIST_AGE = Duration.ofMinutes(1);
 
     /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
@@ -75,7 +78,10 @@ public final class ClusterProbe {
     /** The members according to etcd's data, and the one that the data belongs to. */
     public record StoredCluster(MemberList members, MemberId owner) {}
 
-    /** The last resort of an agent that has never reached its cluster, as after an installation during an outage. */
+    /**
+     * Reads the members from etcd's data. This is the last resort of an agent that has never reached its cluster, as
+     * after an installation during an outage.
+     */
     public interface Bootstrap {
 
         /** Reads etcd's data, and may block. Missing client URLs are guessed from the local endpoint. */
@@ -167,7 +173,7 @@ public final class ClusterProbe {
     private final Function<ClusterId, DataLoss> dataLoss;
     private final Bootstrap bootstrap;
 
-    /** Must not change during a probe, because responses are looked up by endpoint. */
+    /** The local member's client URL. It must not change during a probe: responses are looked up by endpoint. */
     private URI localEndpoint;
 
     private @Nullable ClusterView lastView;
@@ -497,7 +503,7 @@ public final class ClusterProbe {
         return !responds(localTarget(), deadline) || !addresses.isLocal(List.of(localEndpoint));
     }
 
-    /** Asks the target again, whatever it has answered before in this probe. */
+    /** Returns whether the target responds to a new query, whatever it has answered before in this probe. */
     private boolean responds(ProbeTarget target, Deadline deadline) throws InterruptedException {
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         queryAll(cache.clusterId(), Stream.of(target), responses, deadline);
@@ -727,7 +733,7 @@ public final class ClusterProbe {
                 .or(() -> Optional.of(list));
     }
 
-    /** See {@link ClusterView#missingInitialPeers}. */
+    /** Computes {@link ClusterView#missingInitialPeers}. */
     private List<String> findMissingInitialPeers(Deadline deadline) {
         Map<String, List<URI>> peers = new TreeMap<>();
         settings.get()

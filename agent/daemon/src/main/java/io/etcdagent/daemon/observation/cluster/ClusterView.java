@@ -869,7 +869,7 @@ public record ClusterView(
             return this;
         }
 
-        /** Those about client connections are left out, because {@link #build} derives them from the observations. */
+        /** Sets the findings, except those about client connections: {@link #build} derives them from observations. */
         public Builder findings(List<Finding> findings) {
             this.findings = findings.stream()
                     .filter(finding -> !finding.source().clientPort())

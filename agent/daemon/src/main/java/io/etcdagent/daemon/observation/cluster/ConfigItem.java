@@ -41,7 +41,7 @@ public record ConfigItem(Kind kind, String variable) {
 
     private static final Pattern VARIABLE = Pattern.compile("\\w{1,64}");
 
-    /** More would bury the other facts of a screen. */
+    /** The most items that a description names. More would bury the other facts of a screen. */
     private static final int MAX_DESCRIBED = 3;
 
     public static ConfigItem setting(String flag) {

@@ -128,7 +128,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         return hasUnlistedPeerUrl(memberList) && memberList.findByNameOrId(name).isEmpty();
     }
 
-    /** Also true for an entry with this member's name and peer address whose port has changed since. */
+    /** Returns whether the entry has one of this member's peer URLs, or its name and peer host with any port. */
     public boolean isOnThisHost(Member member) {
         List<String> addresses = peerUrls.stream().map(UrlHost::of).toList();
         return sharesPeerUrl(member)

@@ -44,7 +44,7 @@ public final class ConnectionProbe {
     /** How long routine checks reuse a success. Handshakes would otherwise dominate the cost of an idle agent. */
     private static final Duration ROUTINE_MAX_AGE = Duration.ofMinutes(3);
 
-    /** The same for the connections to other peers, which no other agent can check in this one's place. */
+    /** How long routine checks reuse a success on another member's peer port. Only this agent can test that path. */
     private static final Duration OUTBOUND_MAX_AGE = Duration.ofSeconds(35);
 
     /** How long routine checks reuse a failure, because etcd logs each failed handshake. */
@@ -53,25 +53,34 @@ public final class ConnectionProbe {
     /** How long on-demand checks reuse a success, so that the checks of one operation share their handshakes. */
     private static final Duration ON_DEMAND_MAX_AGE = Duration.ofSeconds(5);
 
-    /** The same for the connections to other peers. A playbook may restart a member right after changing a firewall. */
+    /**
+     * How long on-demand checks reuse a success on another member's peer port. A playbook may restart a member right
+     * after changing a firewall.
+     */
     private static final Duration OUTBOUND_ON_DEMAND_MAX_AGE = Duration.ofMillis(250);
 
-    /** Bounds the duration of a check. */
+    /** The most peer URLs per member that the timeout of a check allows for. */
     private static final int MAX_URLS = 3;
 
-    /** With a loss of 15 % in both directions, 96 % of such series miss two handshakes or more. */
+    /**
+     * How many TCP handshakes make up a series that tests for packet loss. With a loss of 15 % in both directions, 96 %
+     * of such series miss two handshakes or more.
+     */
     private static final int SERIES = 16;
 
-    /** A link counts as lossy until this many series in a row have lost nothing. */
+    /** How many series in a row must lose nothing before a link no longer counts as lossy. */
     private static final int CLEAN_SERIES = 3;
 
     /** How long the explanation of a timeout holds while the attempts keep timing out. */
     private static final Duration EXPLANATION_MAX_AGE = Duration.ofSeconds(30);
 
-    /** A member that stops closes its client port some seconds before its peer port. */
+    /**
+     * How long a port must refuse connections to be reported, unless it is the peer port of a member that responds. A
+     * member that stops closes its client port some seconds before its peer port.
+     */
     private static final Duration MIN_CLOSED = Duration.ofSeconds(10);
 
-    /** For this long after the host has had to send a hundredth of its segments again, no success is reused. */
+    /** How long no success is reused after this host has had to retransmit 1 % of its TCP segments. */
     private static final Duration ATTENTIVE_PERIOD = Duration.ofSeconds(30);
 
     /** A port of a member. A change of its URLs makes it another one. */
@@ -198,7 +207,10 @@ public final class ConnectionProbe {
         }
     }
 
-    /** A member that does not respond may just be stopping, and close its peer port in the middle of a check. */
+    /**
+     * Returns the finding about a port, unless it is a recent refusal that a shutdown could explain. A member that does
+     * not respond may just be stopping, and close its peer port in the middle of a check.
+     */
     private Optional<Finding> lastingFinding(Target target, long now, ClusterView cluster) {
         return Optional.ofNullable(results.get(target))
                 .filter(result -> (target.peerPort()
@@ -208,7 +220,10 @@ public final class ConnectionProbe {
                 .flatMap(Result::finding);
     }
 
-    /** A member that is down, or whose host does not respond at all, is reported as that. */
+    /**
+     * Returns the ports to test: those of running members and of lossy links. A member that is down, or whose host does
+     * not respond at all, is already reported as such.
+     */
     private List<Target> targets(ClusterView cluster) {
         List<Target> targets = new ArrayList<>();
         for (MemberObservation observation : cluster.observations()) {

@@ -11,7 +11,7 @@ public sealed interface Detail {
         return 0;
     }
 
-    /** The symptom says it all. */
+    /** No detail, for a symptom that needs none. */
     record None() implements Detail {}
 
     /** Why a member is down. */

@@ -44,7 +44,7 @@ public final class DivergenceDetector implements AutoCloseable {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
-    /** The delay after a comparison doubles for as long as comparisons change nothing. */
+    /** The initial delay between comparisons. It doubles for as long as they change nothing. */
     private static final Duration MIN_DELAY = Duration.ofSeconds(5);
 
     private static final Duration MAX_DELAY = Duration.ofMinutes(10);
@@ -100,14 +100,14 @@ public final class DivergenceDetector implements AutoCloseable {
     private final Time time;
     private final Loop loop;
 
-    /** Confined to the health monitor's thread. */
+    /** How the members' revisions compared in recent checks. Confined to the health monitor's thread. */
     private final RevisionHistory history = new RevisionHistory();
 
     private final AtomicReference<Optional<ClusterView>> request = new AtomicReference<>(Optional.empty());
     private volatile Verdict verdict;
     private volatile Deadline nextComparison;
 
-    /** Confined to the loop thread. */
+    /** The current delay between comparisons. Confined to the loop thread. */
     private Duration delay = MIN_DELAY;
 
     public DivergenceDetector(EtcdConnections connections, Path stateDirectory, Time time) {
@@ -142,7 +142,7 @@ public final class DivergenceDetector implements AutoCloseable {
         return view.withFindings(findings);
     }
 
-    /** A replaced member has a new ID, and a rebuilt cluster too. */
+    /** Returns the findings about the current cluster and members. A replacement or a rebuild changes the ID. */
     private static List<Finding> applicableFindings(Verdict verdict, ClusterView view) {
         return verdict.findings().stream()
                 .filter(finding -> verdict.cluster().equals(view.members().map(MemberList::clusterId)))
@@ -151,7 +151,11 @@ public final class DivergenceDetector implements AutoCloseable {
                 .toList();
     }
 
-    /** A member that was rolled back is already reported, and may not follow the same log. A learner serves no hash. */
+    /**
+     * Returns the members whose data can be compared: the serving voters, or none if the cluster has lost writes. A
+     * rolled-back member is left out, because it is already reported and may follow another log. Learners serve no
+     * hash.
+     */
     private static List<MemberObservation> comparableMembers(ClusterView view) {
         return view.observations().stream()
                 .filter(member -> view.isServing(member.member())

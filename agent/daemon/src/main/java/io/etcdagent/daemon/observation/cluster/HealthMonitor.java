@@ -54,7 +54,7 @@ public final class HealthMonitor implements AutoCloseable {
      */
     private static final int BUSY_INTERVALS = 4;
 
-    /** Long enough for both the check in progress and the next check to finish. */
+    /** How long to wait for a fresh observation: enough for both the check in progress and the next one. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(35);
 
     /** Thrown when no fresh check is available. */
@@ -94,7 +94,7 @@ public final class HealthMonitor implements AutoCloseable {
 
     /** The purpose of a check, in ascending priority. */
     private enum Purpose {
-        /** No caller is waiting. Makes as few calls as possible, because this check runs frequently on every node. */
+        /** A background check that no caller waits for. It runs often on every node, so it makes the fewest calls. */
         ROUTINE,
         /** The result is only displayed. Does not query systemd while the etcd process is alive. */
         DISPLAY,

@@ -114,7 +114,10 @@ public final class HealthReporter {
                 .withReasons(all.stream().distinct().toList());
     }
 
-    /** A change follows the headline, but affects no verdict. Only its own host has the values. */
+    /**
+     * Describes what has changed on each member since it last worked, this host first. A change follows the headline,
+     * but affects no verdict. Only its own host has the values.
+     */
     private static List<Reason> describeChanges(ClusterView view) {
         List<Finding> changes = view.findings().stream()
                 .filter(finding -> finding.symptom() == Symptom.CHANGED)
@@ -280,7 +283,10 @@ public final class HealthReporter {
         return Reason.problem(kind, message).about(List.of(member.id().hex()));
     }
 
-    /** An expired server certificate and a CA that etcd has not loaded shut out every new client, not only this agent. */
+    /**
+     * Returns the verdict if no read was served: unknown if only this agent may be shut out, or else
+     * unavailable. An expired server certificate and a CA that etcd has not loaded shut out every new client.
+     */
     private static Verdict verdictWithoutResponse(ClusterView view) {
         boolean serverFault = view.clientTlsFailures().containsValue(TlsFailure.SERVER_EXPIRED)
                 || view.clientTlsFailures().containsValue(TlsFailure.STALE_CA);
@@ -325,7 +331,7 @@ public final class HealthReporter {
         return List.copyOf(reasons.values());
     }
 
-    /** A member that does not listen where it should explains the failed connections to that port. */
+    /** Returns whether a failed connection is explained by each of its targets not listening where it should. */
     private static boolean followsFromOwnAddress(Finding finding, ClusterView view) {
         return finding.is(Symptom.Category.CONNECTION)
                 && !finding.symptom().isOwnAddress()

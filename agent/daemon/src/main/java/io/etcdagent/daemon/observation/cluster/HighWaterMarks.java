@@ -63,7 +63,8 @@ public final class HighWaterMarks {
         }
 
         /**
-         * Compares only the index. A member reports the term of its last applied entry, which is 0 right after startup.
+         * Returns whether this index is below the other mark's. Terms are ignored, because a member reports the term of
+         * its last applied entry, which is 0 right after startup.
          */
         public boolean isBehind(Mark other) {
             return Long.compareUnsigned(index, other.index) < 0;

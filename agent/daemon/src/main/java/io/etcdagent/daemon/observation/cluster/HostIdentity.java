@@ -66,7 +66,10 @@ public record HostIdentity(
         return new HostIdentity(owner.isPresent() ? Basis.DATA : Basis.NONE, owner, Optional.empty(), settings);
     }
 
-    /** A foreign address alone proves nothing, because this host may have moved, or may be behind NAT. */
+    /**
+     * Returns whether the member belongs to another host. A foreign address alone proves nothing, because this host may
+     * have moved, or may be behind NAT.
+     */
     private boolean isOnOtherHost(Member entry, ClusterView cluster) {
         if (cluster.originalId().equals(Optional.of(entry.id()))) {
             return true;

@@ -30,10 +30,7 @@ public final class MemberCache {
 
     private static final String FILE_NAME = "members.json";
 
-    /**
-     * A changed list is written immediately. If only the confirmation time has changed, the file is rewritten at this
-     * interval.
-     */
+    /** How often the file is rewritten if only the confirmation time has changed. A new list is written at once. */
     private static final Duration MAX_WRITE_INTERVAL = Duration.ofMinutes(10);
 
     /**

@@ -294,7 +294,10 @@ public final class OtherClusterDetector implements AutoCloseable {
         return false;
     }
 
-    /** A follower whose log has diverged answers reads and may list other members, but accepts no writes of its own. */
+    /**
+     * Returns whether the URL belongs to an unhealthy member whose leader serves this cluster. A follower whose log has
+     * diverged answers reads and may list other members, but accepts no writes of its own.
+     */
     private static boolean followsServingVoter(ClusterView view, URI url) {
         return view.observations().stream()
                 .filter(observation -> url.equals(observation.endpoint().orElse(null)) && !observation.isHealthy())

@@ -85,7 +85,10 @@ public final class OwnAddresses {
         return view.withFindings(findings);
     }
 
-    /** Only another host can try an address behind NAT. Its report can be forged, but no gate reads the result. */
+    /**
+     * Returns whether a finding says that the local client port refuses connections. Only another host can try an
+     * address behind NAT. Its report can be forged, but no gate reads the result.
+     */
     private static boolean isRefusingOthers(Member local, ClusterView view) {
         return view.findings().stream()
                 .anyMatch(finding -> finding.symptom() == Symptom.REFUSED
@@ -93,7 +96,10 @@ public final class OwnAddresses {
                         && finding.peers().contains(local.id()));
     }
 
-    /** A member publishes its client URLs once it serves. One that works is enough, because clients try them all. */
+    /**
+     * Returns a finding if none of the local member's advertised client URLs is usable. A member publishes its client
+     * URLs once it serves. One that works is enough, because clients try them all.
+     */
     private Optional<Finding> checkClientUrls(Member local, EtcdSettings config, ClusterView view) {
         if (!view.isServing(local) || local.clientUrls().isEmpty()) {
             return Optional.empty();

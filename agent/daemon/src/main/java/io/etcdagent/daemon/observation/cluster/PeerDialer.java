@@ -34,10 +34,10 @@ public final class PeerDialer {
     /** etcd's default heartbeat interval, which its documentation wants to be about one round trip. */
     private static final long DEFAULT_HEARTBEAT_MILLIS = 100;
 
-    /** More than fits into a packet of 1500 bytes, so that a request shows a wrong MTU. */
+    /** How many bytes are added to a request: more than a packet of 1500 bytes holds, so that a wrong MTU shows. */
     static final int PADDING = 4000;
 
-    /** The difference at which etcd itself warns (probing_status.go). */
+    /** The largest tolerated difference between two clocks. etcd itself warns above it (probing_status.go). */
     private static final Duration MAX_CLOCK_SKEW = Duration.ofSeconds(1);
 
     private static final Pattern PEER_TIME = Pattern.compile("\"Now\":\"([^\"]{20,40})\"");
@@ -152,7 +152,10 @@ public final class PeerDialer {
         }
     }
 
-    /** The default gives 150 ms, the threshold of the upstream alert etcdMemberCommunicationSlow. */
+    /**
+     * Returns the longest tolerated round trip: 1.5 heartbeat intervals, and at least 150 ms, the threshold of the
+     * upstream alert etcdMemberCommunicationSlow.
+     */
     private long maxRoundTripMillis() {
         long heartbeat = setting("heartbeat-interval")
                 .map(SourcedValue::value)

@@ -32,17 +32,17 @@ public final class RecentEvents {
     /** The period in which events are counted. The descriptions of the symptoms name it. */
     private static final Duration WINDOW = Duration.ofMinutes(5);
 
-    /** Repeated events are no longer reported after this long without another one. */
+    /** How long after the last of them repeated events are still reported. */
     private static final Duration QUIET_PERIOD = Duration.ofSeconds(90);
 
     /** How long after maintenance an election or an outage is still attributed to it. */
     private static final Duration MAINTENANCE_MARGIN = Duration.ofSeconds(15);
 
-    /** A rolling restart by another program can cause three elections in a row. */
+    /** How many events make each symptom. A rolling restart by another program can cause three elections in a row. */
     private static final Map<Symptom, Integer> MIN_EVENTS =
             Map.of(Symptom.CRASHING, 2, Symptom.FLAPPING, 3, Symptom.ELECTIONS, 4);
 
-    /** Covers what etcd logs during its start. */
+    /** How many journal lines are searched for the last exit: more than etcd logs during its start. */
     private static final int MAX_LOG_LINES = 500;
 
     private static final Pattern RESULT = Pattern.compile("[^ :]+: Failed with result '([a-z-]{1,20})'\\.");
@@ -108,7 +108,7 @@ public final class RecentEvents {
         }
     }
 
-    /** systemd resets the unit's result when it starts etcd again, so only the journal has it. */
+    /** Reads from the journal how etcd last exited. systemd resets the unit's result when it starts etcd again. */
     private ServiceResult readLastResult() {
         try {
             return unit.logTail(MAX_LOG_LINES).stream()
@@ -132,7 +132,7 @@ public final class RecentEvents {
         }
     }
 
-    /** A member that is cut off raises its own term without any effect, so only serving members count. */
+    /** Returns the highest term of a serving voter, or 0. A member that is cut off raises its term to no effect. */
     private static long leaderTerm(ClusterView view) {
         return view.servingVoters().stream()
                 .flatMap(voter -> view.status(voter.id()).stream())

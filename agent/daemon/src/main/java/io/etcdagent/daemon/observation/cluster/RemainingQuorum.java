@@ -27,7 +27,7 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
 
     /** Whether a quorum, a voter or a link works. In ascending order, so that the weaker of two answers is the smaller. */
     public enum Answer {
-        /** It is proven not to. */
+        /** It is proven not to work. */
         NO,
         UNKNOWN,
         YES
@@ -58,7 +58,7 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
         return new RemainingQuorum(cluster, voters, (voters.size() + 1) / 2 + 1).answer() == Answer.YES;
     }
 
-    /** Counts a serving voter even if it or the cluster has lost writes, which does not affect the availability. */
+    /** Returns a copy that counts a serving voter despite lost writes, which do not affect availability. */
     public RemainingQuorum ignoringDataLoss() {
         return new RemainingQuorum(cluster.toBuilder().dataLoss(DataLoss.NONE).build(), voters, required);
     }
@@ -81,7 +81,7 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
                 .toList();
     }
 
-    /** Includes the leader's own vote. */
+    /** Counts the working voters, including the leader, whose link to the leader rates at least the given answer. */
     private long countVotes(Member leader, List<Member> working, Answer atLeast) {
         return working.stream()
                 .filter(voter -> linkWorks(leader, voter).compareTo(atLeast) >= 0)
@@ -106,7 +106,10 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
         return contradicted && cluster.liveness(voter) == Liveness.ALIVE ? Answer.UNKNOWN : Answer.NO;
     }
 
-    /** A failed read says nothing about one member if it fails on all, as during an election or a CORRUPT alarm. */
+    /**
+     * Returns whether the voter is not ready, or fails a read while another one serves. A failed read says nothing
+     * about one member if it fails on all, as during an election or a CORRUPT alarm.
+     */
     private boolean seemsDown(Member voter) {
         MemberObservation observation = cluster.observation(voter.id()).orElse(null);
         return observation == null
@@ -116,8 +119,8 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
     }
 
     /**
-     * A link counts as working unless etcd reports otherwise. The report of one end is no proof: it can be outdated, and
-     * Raft gets by with connections in one direction.
+     * Returns whether the link between two members works, which is assumed unless etcd reports otherwise. The report of
+     * one end is no proof: it can be outdated, and Raft gets by with connections in one direction.
      */
     private Answer linkWorks(Member first, Member second) {
         long reportingEnds = lostLinks()
@@ -177,7 +180,10 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
         return new FailureTolerance(failures, voters.size(), reliable.size());
     }
 
-    /** Tries every choice of failing voters from an index on. Without a lost link, only their number matters. */
+    /**
+     * Returns whether the quorum survives every choice of that many failing voters from an index on. Without a lost
+     * link, only their number matters, which the caller must have checked.
+     */
     private boolean survives(int failures, int from) {
         if (failures == 0 || lostLinks().findAny().isEmpty()) {
             return answer() == Answer.YES;

@@ -14,9 +14,12 @@ public enum Symptom implements WireEnum {
     FROZEN(Category.FAULT, DiagnosisId.PROCESS_FROZEN, "The etcd process of {member} is suspended by a signal"),
     DISK_HUNG(Category.FAULT, DiagnosisId.DISK_HUNG, "The disk of {member} hangs"),
 
-    /** The peers are the majority, whose data is the same. */
+    /** The member's data differs from the majority's. The finding's peers are that majority. */
     DIVERGED(Category.FAULT, DiagnosisId.DIVERGED, "The data of {member} differs from that of {peers}"),
-    /** Blames nobody. The member and the peers are all that were compared, and the clues have their revisions. */
+    /**
+     * The members' data differs, and no majority shows whose is right. The member and the peers are all that were
+     * compared, and the clues have their revisions.
+     */
     DIVERGED_WITHOUT_MAJORITY(
             Category.FAULT,
             DiagnosisId.DIVERGED,
@@ -88,12 +91,12 @@ public enum Symptom implements WireEnum {
             DiagnosisId.PEER_UNREACHABLE,
             "New connections from {member} to port {value} of {peers} get no response"),
 
-    /** etcd's own view, whose environment can differ from the agent's. */
+    /** etcd reports that it cannot reach peers that the agent can. Its environment can differ from the agent's. */
     ETCD_CANNOT_CONNECT(
             Category.IMPAIRMENT,
             DiagnosisId.PEER_UNREACHABLE,
             "etcd on {member} cannot connect to {peers}, although its host can"),
-    /** Between two followers, as their own etcd reports it. */
+    /** The link between two followers is lost, as their own etcd reports it. */
     DISCONNECTED(
             Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "etcd has no connection between {member} and {peers}"),
     CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
@@ -123,7 +126,10 @@ public enum Symptom implements WireEnum {
             "The clock of {member} differs from that of {peers} by {value} s"),
 
     // Evidence. A change is only a suspect, and any client can make etcd log or count an error.
-    /** Made only while the member is unwell. The action is {@code START} if the files have been reverted since etcd started. */
+    /**
+     * Something that etcd starts with has changed since the member last worked. Reported only while the member is
+     * unwell. The action is {@code START} if the files have been reverted since etcd started.
+     */
     CHANGED(Category.WARNING, DiagnosisId.CHANGED, "Changed on {member} since it last worked: {items}"),
     REJECTS_CONNECTIONS(
             Category.WARNING,

@@ -1,8 +1,7 @@
 /**
- * Observes the cluster members and the local unit. {@link HealthMonitor} checks both periodically, querying the members
- * through {@link ClusterProbe}. Each check produces a {@link HealthObservation} that contains a {@link ClusterView}.
- * {@link HealthReporter} derives the verdicts of {@code etcd-agentctl health} from it, while gates evaluate it
- * independently.
+ * Observes the cluster's members and the local unit, and derives findings and health verdicts. Each check of the {@link
+ * HealthMonitor} produces a {@link ClusterView}, which the {@link HealthReporter} and the gates evaluate independently
+ * of each other.
  */
 @NullMarked
 package io.etcdagent.daemon.observation.cluster;

@@ -17,12 +17,12 @@ public record DatabaseHistory(List<Sample> samples) {
 
     public static final DatabaseHistory EMPTY = new DatabaseHistory(List.of());
 
-    /** Must exceed the default threshold of {@link Check#COMPACTION}. */
+    /** How long samples are kept. Must exceed the default threshold of {@link Check#COMPACTION}. */
     private static final Duration RETENTION = Duration.ofHours(26);
 
     private static final Duration SAMPLE_INTERVAL = Duration.ofMinutes(10);
 
-    /** Three cycles of etcd's periodic compaction, which runs at least once an hour. */
+    /** The shortest history that shows a trend: three of etcd's periodic compactions, which run at least hourly. */
     private static final Duration MIN_TREND_SPAN = Duration.ofHours(3);
 
     /**

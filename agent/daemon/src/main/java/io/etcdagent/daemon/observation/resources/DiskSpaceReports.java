@@ -45,7 +45,7 @@ public final class DiskSpaceReports implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(DiskSpaceReports.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
 
-    /** Reports understate the free space by one sixteenth, so that they remain valid after small changes. */
+    /** The share (1/16) by which a report understates the free space, so that it stays valid after small changes. */
     private static final int SLACK_DIVISOR = 16;
 
     /** The value stored in etcd. */

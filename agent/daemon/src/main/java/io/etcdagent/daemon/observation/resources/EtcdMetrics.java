@@ -51,11 +51,14 @@ public record EtcdMetrics(
     private static final Pattern PROBED_PEER =
             Pattern.compile("etcd_network_peer_round_trip_time_seconds_count[{]To=\"([0-9a-f]{1,16})\"[}]");
 
-    /** Omits the statuses that follow from an outage, and the many series that are still zero. */
+    /** Matches the name of a series that counts failed requests, except for statuses that follow from an outage. */
     private static final Pattern FAILED_REQUESTS = Pattern.compile("grpc_server_handled_total[{]grpc_code=\"("
             + RequestFailure.STATUSES + ")\",grpc_method=\"(" + RequestFailure.METHODS + ")\"\\S*");
 
-    /** The agents' own reads need no permission, and Kubernetes retries a read of a compacted revision. */
+    /**
+     * The failures that are normal and not reported. The agents' own reads need no permission, and Kubernetes retries a
+     * read of a compacted revision.
+     */
     private static final Set<RequestFailure> ROUTINE_FAILURES =
             Set.of(new RequestFailure("Range", "PermissionDenied"), new RequestFailure("Range", "OutOfRange"));
 

@@ -59,37 +59,43 @@ public record HealthChecks(
         Instant now,
         Spelling spelling) {
 
-    /** etcd reloads certificates and keys on every handshake, but CA files only at startup (etcd issue 11555). */
+    /**
+     * The pointer to the runbook for replacing a CA. etcd reloads certificates and keys on every handshake, but CA
+     * files only at startup (etcd issue 11555).
+     */
     public static final String CA_ROTATION_GUIDE = "To replace a CA, see " + Runbook.CERTIFICATES;
 
-    /** Three times the measurement interval. */
+    /** The age beyond which a measurement is stale: three times the measurement interval. */
     private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);
 
-    /** The size of two WAL segments, which etcd preallocates. With less free space, etcd will soon fail. */
+    /** The least free space with which etcd will not soon fail: two WAL segments, which it preallocates. */
     private static final long MIN_FREE_BYTES = 128L << 20;
 
     /** The usage of the quota, or of the open file limit, at which the check becomes critical. */
     private static final double CRITICAL_PERCENT = 95;
 
-    /** Fragmentation is harmless below this database size (upstream alert etcdDatabaseHighFragmentationRatio). */
+    /** The database size below which fragmentation is harmless (upstream alert etcdDatabaseHighFragmentationRatio). */
     private static final long MIN_FRAGMENTATION_DB_SIZE = 100L << 20;
 
-    /** The quota check warns if the quota will be reached within this time, regardless of current usage. */
+    /** The estimated time until the quota is reached below which the check warns, regardless of current usage. */
     private static final Duration MIN_TIME_UNTIL_QUOTA = Duration.ofDays(1);
 
-    /** Estimates beyond this limit are not meaningful. */
+    /** The longest meaningful estimate of the time until the quota is reached. */
     private static final Duration MAX_TIME_UNTIL_QUOTA = Duration.ofDays(3 * 365);
 
-    /** A database that grows by less than this is considered idle, and needs no compaction. */
+    /** The growth below which a database is considered idle, and needs no compaction. */
     private static final long MIN_GROWTH_BYTES = 1L << 20;
 
-    /** Shorter than a day, because a database that was never compacted is assumed to have no daily compaction job. */
+    /**
+     * How long until a first compaction is overdue. It is shorter than a day, because a database that was never
+     * compacted is assumed to have no daily compaction job.
+     */
     private static final Duration FIRST_COMPACTION_TIMEOUT = Duration.ofHours(3);
 
-    /** The same window as etcd's upstream alerting rules. */
+    /** The period over which latencies are evaluated, as in etcd's upstream alerting rules. */
     private static final Duration LATENCY_WINDOW = Duration.ofMinutes(5);
 
-    /** Below this sample count, the p99 equals the maximum. */
+    /** How many samples it takes to report a high latency. With fewer, the p99 equals the maximum. */
     private static final long MIN_SAMPLES = 100;
 
     /** The number of file descriptors that etcd reserves for internal use. */

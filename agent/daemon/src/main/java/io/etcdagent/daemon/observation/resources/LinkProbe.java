@@ -36,7 +36,7 @@ public final class LinkProbe {
 
     private static final Logger log = LoggerFactory.getLogger(LinkProbe.class);
 
-    /** Older versions do not report their active peers. */
+    /** The first etcd version that reports its active peers. */
     private static final EtcdVersion MIN_VERSION = new EtcdVersion(3, 4, 0);
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
@@ -44,10 +44,10 @@ public final class LinkProbe {
     /** How long routine checks reuse a scrape, and all checks a failed one. */
     private static final Duration ROUTINE_MAX_AGE = Duration.ofMinutes(1);
 
-    /** The same while a link is reported as lost, and for on-demand checks. */
+    /** How long a successful scrape is reused while it reports a lost link, and by on-demand checks. */
     private static final Duration ATTENTIVE_MAX_AGE = Duration.ofSeconds(1);
 
-    /** Each of etcd's two probers records a round trip at this interval while it succeeds, and every 5 s otherwise. */
+    /** How often each of etcd's two probers records a round trip while it succeeds. A failing one does every 5 s. */
     private static final Duration HEALTHY_PROBE_INTERVAL = Duration.ofSeconds(30);
 
     /**
@@ -63,7 +63,10 @@ public final class LinkProbe {
             return healthy ? this : new InactivePeer(nanos, newProbes);
         }
 
-        /** A request that fails late marks a peer as inactive although it has reconnected, and nothing resets that. */
+        /**
+         * Returns whether etcd's probes have succeeded for long enough to show that the peer is connected. A request
+         * that fails late marks a peer as inactive although it has reconnected, and nothing resets that.
+         */
         private boolean isRefutedAt(long nanos) {
             return intervalsUntil(nanos) >= 2;
         }

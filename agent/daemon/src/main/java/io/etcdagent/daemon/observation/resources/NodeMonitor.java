@@ -47,7 +47,7 @@ public final class NodeMonitor implements AutoCloseable {
     /** How long scrapes are retained for computing rates. */
     static final Duration METRICS_RETENTION = Duration.ofHours(1);
 
-    /** While etcd has work to do, or something is wrong, the interval is divided by this. */
+    /** How many times more often to measure while etcd has work to do, or something is wrong. */
     private static final int ATTENTIVE_DIVISOR = 4;
 
     private static final int MAX_THREAD_SAMPLES = 3;
@@ -65,10 +65,10 @@ public final class NodeMonitor implements AutoCloseable {
     /** The scrapes of the current etcd process, oldest first. Confined to the loop thread. */
     private final List<EtcdMetrics> metrics = new ArrayList<>();
 
-    /** Confined to the loop thread. */
+    /** The database's recent sizes and compactions. Confined to the loop thread. */
     private DatabaseHistory history = DatabaseHistory.EMPTY;
 
-    /** Confined to the loop thread. Negative before the first measurement. */
+    /** etcd's process ID at the last measurement, or negative before the first. Confined to the loop thread. */
     private long measuredPid = -1;
 
     private final long startNanos;
@@ -84,7 +84,7 @@ public final class NodeMonitor implements AutoCloseable {
     private volatile @Nullable NodeMeasurements latest;
     private volatile List<Finding> findings = List.of();
 
-    /** Set while the volumes of etcd's directories are being read. */
+    /** The deadline for reading the volumes of etcd's directories, or null if they are not being read. */
     private volatile @Nullable Deadline volumeDeadline;
 
     /**
@@ -291,7 +291,7 @@ public final class NodeMonitor implements AutoCloseable {
         }
     }
 
-    /** Asking systemd starts a process, so it is done only when etcd has grown, or is close to the limit. */
+    /** Rereads the memory limit, but only if etcd has grown or is close to it: asking systemd starts a process. */
     private void updateMemoryLimit() {
         double memory =
                 metrics.isEmpty() ? 0 : metrics.get(metrics.size() - 1).load().memoryBytes();

@@ -20,17 +20,17 @@ public interface PeerStreams {
     List<MemberId> findUnreached(ClusterView view) throws InterruptedException;
 
     /**
-     * etcd's sockets show a success at once. They are not visible in a container's network or behind a proxy that
-     * works, so only etcd's own metrics can show a failure.
+     * The implementation that looks at etcd's sockets, which show a success at once, and then at its metrics. Only
+     * those can show a failure, because the sockets are not visible in a container's network or behind a working proxy.
      */
     record Measured(TcpStatistics tcp, NodeMonitor node, Time time) implements PeerStreams {
 
-        /** etcd first reports on its probes after five seconds (probing_status.go). */
+        /** How long to wait for the streams. etcd first reports on its probes after 5 s (probing_status.go). */
         private static final Duration TIMEOUT = Duration.ofSeconds(7);
 
         private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
 
-        /** etcd opens two streams to each peer. A single connection could be a probe of this agent. */
+        /** How many streams etcd opens to each peer. A single connection could be a probe of this agent. */
         private static final int STREAMS = 2;
 
         @Override

@@ -27,34 +27,37 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
     /** The longest period over which a disk's latency is averaged. It covers two scrapes of a quiet member. */
     private static final Duration DISK_WINDOW = Duration.ofSeconds(145);
 
-    /** A shorter period is used if it has this many samples, so that a finding clears soon after its cause. */
+    /** How many samples suffice to average over a shorter period, so that a finding clears soon after its cause. */
     private static final int ENOUGH_SAMPLES = 10;
 
-    /** One stall must not make a disk slow. */
+    /** How many slow samples it takes to call a disk slow. One stall must not be enough. */
     private static final int MIN_SLOW_SAMPLES = 3;
 
-    /** Ten times what etcd recommends, and its default heartbeat interval. */
+    /** The limit of the mean WAL fsync latency: ten times what etcd recommends, and its default heartbeat interval. */
     private static final double MAX_FSYNC_SECONDS = 0.1;
 
-    /** The threshold of the upstream alert etcdHighCommitDurations. */
+    /** The limit of the mean backend commit latency: the threshold of the upstream alert etcdHighCommitDurations. */
     private static final double MAX_COMMIT_SECONDS = 0.25;
 
-    /** A bucket boundary of both histograms. */
+    /** The latency above which a sample is slow. It is a bucket boundary of both histograms. */
     private static final double SLOW_SAMPLE_SECONDS = 0.128;
 
-    /** Longer than the timeout of etcd's requests. */
+    /** How long a thread must be blocked for the disk to count as hung: longer than the timeout of etcd's requests. */
     static final Duration MIN_HANG = Duration.ofSeconds(8);
 
     private static final double MIN_SLOW_REQUESTS_PER_SECOND = 0.5;
 
-    /** Requests are also slow while they wait for another member, but then they need no CPU. */
+    /** How many CPUs etcd must use to count as busy. Requests that wait for another member are slow but use none. */
     private static final double MIN_BUSY_CPUS = 0.25;
 
     private static final double MIN_FAILURES_PER_MINUTE = 4;
 
     private static final double MAX_MEMORY_PERCENT = 85;
 
-    /** etcd records a round trip every 30 s for a peer that it can reach, and every 5 s otherwise, on two probers. */
+    /**
+     * The rate of probes that shows that they fail. etcd records a round trip every 30 s for a peer that it can reach,
+     * and every 5 s otherwise, on two probers.
+     */
     private static final double FAILING_PROBES_PER_SECOND = 0.3;
 
     List<Finding> findings(MemberId member) {
@@ -92,7 +95,10 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
         return !failuresPerMinute(0).isEmpty();
     }
 
-    /** A burst, as when a token has expired, is in one interval only. */
+    /**
+     * Returns the most frequent request failure that occurred in both of the last two intervals. A burst, as when a
+     * token has expired, is in one interval only.
+     */
     private Optional<Finding> failingRequests(MemberId member) {
         Map<RequestFailure, Double> earlier = failuresPerMinute(1);
         return failuresPerMinute(0).entrySet().stream()
@@ -145,8 +151,10 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
     }
 
     /**
-     * On average, a thread must always have been waiting. Any busy host makes etcd wait longer than it runs, so that counts
-     * only if it is extreme, or if requests are slow although etcd gets little CPU time.
+     * Returns the percentage of their runnable time that etcd's threads waited for a CPU, if they were starved in both
+     * of the last two intervals. On average, a thread must always have been waiting. Any busy host makes etcd wait
+     * longer than it runs, so that counts only if it is extreme, or if requests are slow although etcd gets little CPU
+     * time.
      */
     private Optional<Long> cpuWaitPercent() {
         int minRatio =
@@ -186,7 +194,10 @@ record Vitals(List<EtcdMetrics> scrapes, List<ThreadStats> threads, long memoryL
         return Optional.of(Math.round(rate * 60));
     }
 
-    /** etcd can mark a peer as inactive by mistake, so its prober must fail too (probing_status.go). */
+    /**
+     * Returns the peers that etcd marks as inactive and also fails to probe (probing_status.go). The mark alone can be
+     * a mistake.
+     */
     private List<MemberId> unreachedPeers() {
         if (scrapes.size() < 2) {
             return List.of();

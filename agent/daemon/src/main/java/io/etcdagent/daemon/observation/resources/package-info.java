@@ -1,7 +1,7 @@
 /**
- * The detailed checks of {@code etcd-agentctl health}, such as free disk space and fsync latency. Node metrics are
- * sampled every minute and compared with thresholds. The checks do not affect gates, but a critical result marks the
- * node as degraded (see {@link HealthChecks#imminentFailures}).
+ * Measures etcd's metrics, process, disks and peer links, and evaluates the detailed checks of {@code etcd-agentctl
+ * health}, such as free disk space and fsync latency. Those checks do not affect gates, but a critical result can
+ * become a finding.
  */
 @NullMarked
 package io.etcdagent.daemon.observation.resources;

@@ -29,7 +29,7 @@ record RaftStart(MemberId memberId, long lastTerm, long lastIndex) {
      */
     static final int MAX_LOG_LINES = 2000;
 
-    /** With the text logger of etcd 3.4, the Raft library writes its own prefix. */
+    /** Matches Raft's startup line. With the text logger of etcd 3.4, the Raft library writes its own prefix. */
     private static final Pattern LINE = Pattern.compile(
             "(?:raft[\\d/]+ [\\d:]+ INFO: )?newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
                     + " commit: \\d+, applied: \\d+, lastindex: (\\d{1,20}), lastterm: (\\d{1,20})]");

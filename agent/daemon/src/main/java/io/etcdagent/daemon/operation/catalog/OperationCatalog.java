@@ -82,7 +82,7 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
         return cluster.members().flatMap(list -> cluster.localId().map(id -> local.nodeOf(list.clusterId(), id)));
     }
 
-    /** If the host has no member, its node is derived from etcd's settings. */
+    /** Returns the node for a join. It is derived from etcd's settings, because the host may have no member. */
     private Optional<LocalNode> joiningNode() {
         LocalEtcd local = services.localEtcd();
         return local.configuredMember()
@@ -93,7 +93,7 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
                         local.host()));
     }
 
-    /** A host that has lost all of its cluster state gets placeholder IDs. */
+    /** Returns the node for a rebuild, with placeholder IDs if the host has lost all of its cluster state. */
     private Optional<LocalNode> rebuildingNode() {
         LocalEtcd local = services.localEtcd();
         return local.configuredNode()

@@ -1,4 +1,4 @@
-/** Lists the operations, which the engine knows only by their specifications. */
+/** Maps each kind of operation to its implementation. The engine knows operations only by these specifications. */
 @NullMarked
 package io.etcdagent.daemon.operation.catalog;
 

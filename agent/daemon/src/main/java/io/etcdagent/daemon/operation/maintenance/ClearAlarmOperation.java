@@ -55,15 +55,15 @@ public final class ClearAlarmOperation extends Operation {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
-    /** etcd compacts in small batches with pauses in between, so that it does not block clients. */
+    /** How long a compaction may take. etcd pauses between small batches, so that it does not block clients. */
     private static final Duration COMPACT_TIMEOUT = Duration.ofMinutes(30);
 
-    /** Longer than the pause between two compaction batches. */
+    /** The interval between checks of whether a compaction has ended. Longer than the pause between two batches. */
     private static final Duration COMPACTION_POLL_INTERVAL = Duration.ofSeconds(1);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(300);
 
-    /** At least 10% of the quota must be free afterward, or the alarm would soon be raised again. */
+    /** The share of the quota that must be free afterward, a tenth, or the alarm would soon be raised again. */
     private static final int HEADROOM_DIVISOR = 10;
 
     private static final Step RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");

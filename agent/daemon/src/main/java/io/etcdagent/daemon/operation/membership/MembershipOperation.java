@@ -57,7 +57,7 @@ abstract class MembershipOperation extends ResumableOperation {
         return gates;
     }
 
-    /** A disruption record of the affected member does not block the operation. */
+    /** Collects the input of the gates. A disruption record of the affected member does not block the operation. */
     private GateInput collect(GateStage stage) {
         return services.gates()
                 .collect(

@@ -37,7 +37,7 @@ public final class RemoveOperation extends MembershipOperation {
 
     private final String nameOrId;
 
-    /** Resolved only once, so that all checks and the removal apply to the same member. */
+    /** The member to remove. Resolved only once, so that all checks and the removal apply to the same member. */
     private @Nullable Member target;
 
     public RemoveOperation(OperationRun run, OperationServices services) {

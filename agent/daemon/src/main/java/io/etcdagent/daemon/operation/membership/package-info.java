@@ -1,8 +1,6 @@
 /**
- * The operations that remove an existing member: leave and remove.
- *
- * <p>Each operation changes the member list with a single call. After an interruption, the member list shows whether
- * that call took effect, and thus whether the operation must be completed.
+ * The operations that remove an existing member: leave and remove. Each changes the member list with a single call, so
+ * after an interruption that list shows whether the operation must be completed.
  */
 @NullMarked
 package io.etcdagent.daemon.operation.membership;

@@ -82,7 +82,10 @@ final class JoinGateCheck {
         this.replacement = replacement;
     }
 
-    /** Positions in another cluster's log are good enough to move its data aside, but not to suggest deleting it. */
+    /**
+     * Returns whether the old data is known to be redundant. Positions in another cluster's log are good enough to move
+     * its data aside, but not to suggest deleting it.
+     */
     boolean isDataRedundant() {
         DataContents data = latest().host().data();
         boolean foreign = latest().cluster().filter(data.owner()::isForeignTo).isPresent();
@@ -186,7 +189,7 @@ final class JoinGateCheck {
                                 .isPresent());
     }
 
-    /** Only a member whose own data is on this host could go on without being replaced. */
+    /** Returns why the member may not need replacing, which is possible only if its own data is on this host. */
     private Optional<String> findDoubt(HostState host, ClusterView cluster, Optional<Member> removed) {
         boolean hasOwnData =
                 removed.isPresent() && removed.equals(host.data().owner().findOwner(cluster));
@@ -230,7 +233,10 @@ final class JoinGateCheck {
         return host.asJoinTarget(replacement.otherClusters().preview(list));
     }
 
-    /** Prevents a caller from making the agent of an active member send its etcd password to an arbitrary address. */
+    /**
+     * Refuses an unknown endpoint while the local member serves in a cluster with several voters, so that a caller
+     * cannot make its agent send the etcd password to an arbitrary address.
+     */
     private void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
             throws UnusableEndpointException {
         Member local =

@@ -76,10 +76,7 @@ abstract class MemberReplacement extends ResumableOperation {
     /** The interval between data checks of an unresponsive new member. A check may read the whole WAL. */
     private static final Duration DATA_CHECK_INTERVAL = Duration.ofSeconds(15);
 
-    /**
-     * The staging etcd exits if it contacts a peer that has not applied the membership change yet, so its start is
-     * retried.
-     */
+    /** How often the staging etcd may be started. It exits if a peer has not applied the membership change yet. */
     private static final int MAX_STAGING_STARTS = 5;
 
     private static final Duration STAGING_RETRY_DELAY = Duration.ofSeconds(1);
@@ -146,13 +143,13 @@ abstract class MemberReplacement extends ResumableOperation {
     /** Checks that the member to remove is still dead after an interruption. Returns the attempt's result if not. */
     abstract Optional<OperationResult> recheckRemoval() throws InterruptedException;
 
-    /** Called before each attempt to add the member. Throws if the member must not be added. */
+    /** Throws if the member must not be added. Called before each attempt to add it. */
     void beforeAdd(ReplacementContext context) throws RetryLaterException {}
 
-    /** Called if etcd refuses to add the member because the given voters are down. Returns the attempt's result. */
+    /** Returns the attempt's result after etcd has refused to add the member because the given voters are down. */
     abstract OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException;
 
-    /** Called once the member has been added, while no etcd is running on this host. */
+    /** Runs a subclass's steps once the member has been added, while no etcd is running on this host. */
     void beforeBootstrap() throws RetryLaterException, InterruptedException {}
 
     /**
@@ -173,7 +170,7 @@ abstract class MemberReplacement extends ResumableOperation {
     abstract String describeOutcome();
 
     /**
-     * Called once the new member is healthy, while the disruption record still exists. Must be idempotent.
+     * Runs a subclass's last steps once the new member is healthy, under the disruption record. Must be idempotent.
      *
      * @param dataMatches whether the new member's data is known to match that of another member
      * @return the result to report

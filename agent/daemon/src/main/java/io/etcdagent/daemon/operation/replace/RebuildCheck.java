@@ -290,7 +290,10 @@ public final class RebuildCheck {
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L));
     }
 
-    /** The agent's member list can be 30 seconds older than the data, and either may have been rolled back. */
+    /**
+     * Returns the other members according to both the agent's member list (or else etcd's settings) and the data. The
+     * list can be 30 seconds older than the data, and either may have been rolled back.
+     */
     private List<Peer> peers(ClusterView cluster, Map<URI, String> configuredPeers, DataSource localData) {
         List<Member> listed = cluster.members().map(MemberList::members).orElse(List.of());
         Map<URI, String> unlisted = new TreeMap<>(listed.isEmpty() ? configuredPeers : Map.of());
@@ -316,7 +319,7 @@ public final class RebuildCheck {
                 .toList();
     }
 
-    /** A restore without --initial-cluster lists this host's own member at localhost, where no other host can be. */
+    /** Returns whether the entry is this host's own, which a restore without --initial-cluster lists at localhost. */
     private static boolean isRestoredWithDefaults(Member stored, ConfiguredMember local) {
         return EtcdSettings.isLoopbackOrWildcard(stored.peerUrls())
                 && !EtcdSettings.isLoopbackOrWildcard(local.peerUrls());

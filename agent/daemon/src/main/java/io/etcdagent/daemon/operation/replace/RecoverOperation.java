@@ -70,7 +70,7 @@ public final class RecoverOperation extends MemberReplacement {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
 
-    /** Kept once the record is written, because stopping etcd would change the diagnosis. */
+    /** The verdict on the old data. Kept once the record is written, because stopping etcd changes the diagnosis. */
     private @Nullable DataVerdict verdict;
 
     public RecoverOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
@@ -140,8 +140,8 @@ public final class RecoverOperation extends MemberReplacement {
     }
 
     /**
-     * In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that overlaps
-     * such an invocation sees a live member or changed files.
+     * Returns whether a local gate may have failed only because of a restart loop, in which etcd briefly listens and
+     * writes to its data. An evaluation that overlaps such an invocation sees a live member or changed files.
      *
      * @param before the state of the unit before the evaluation
      */
@@ -326,7 +326,7 @@ public final class RecoverOperation extends MemberReplacement {
         return result.withDetail(describeSnapshot());
     }
 
-    /** Gives no reason for a missing snapshot: it was skipped, as the events say, or has been deleted since. */
+    /** Says where the snapshot is, if any. A missing one was skipped, as the events say, or has been deleted since. */
     private String describeSnapshot() {
         return memberData
                 .findSnapshot(run.id())

@@ -9,7 +9,7 @@ import java.time.Duration;
 /** Proves that this host's etcd can run a staged backup, and shrinks one that would exceed the quota. */
 final class RestoreTrial {
 
-    /** Enough for etcd to load and compact 8 GiB, the largest recommended database. */
+    /** How long the trial may take: enough for etcd to load and compact 8 GiB, the largest recommended database. */
     private static final Duration TIMEOUT = Duration.ofMinutes(15);
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);

@@ -64,7 +64,7 @@ public final class RestoredData {
 
     private static final Logger log = LoggerFactory.getLogger(RestoredData.class);
 
-    /** Enough for 8 GiB, the largest recommended database, on a slow disk. */
+    /** How long a restore may take: enough for 8 GiB, the largest recommended database, on a slow disk. */
     private static final Duration RESTORE_TIMEOUT = Duration.ofHours(1);
 
     /** Describes the staged data. Nothing is installed without this file. */
@@ -76,17 +76,17 @@ public final class RestoredData {
 
     private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
 
-    /** Keeps a request with the users well below the limit of the API. */
+    /** How many of etcd's users are listed at most, so that a request with them stays well below the API's limit. */
     private static final int MAX_USERS = 200;
 
     private static final long MAX_QUICK_CHECK_BYTES = 256L << 20;
 
-    /** Exceeds etcd's maximum write rate but keeps revisions below 2^53, which all clients can represent. */
+    /** The rate of clock-derived revisions. Exceeds etcd's write rate, but keeps them below 2^53 for all clients. */
     private static final long REVISIONS_PER_MILLISECOND = 100;
 
     /**
-     * This epoch keeps revisions within 14 digits for 30 years. Lua clients such as APISIX do not print longer numbers
-     * exactly.
+     * The time from which clock-derived revisions are counted. It keeps them within 14 digits for 30 years. Lua clients
+     * such as APISIX do not print longer numbers exactly.
      */
     private static final Instant REVISION_EPOCH = Instant.parse("2026-01-01T00:00:00Z");
 

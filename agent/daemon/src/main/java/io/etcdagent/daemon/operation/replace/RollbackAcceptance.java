@@ -59,7 +59,7 @@ public record RollbackAcceptance(
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
     private static final Duration RETRY_DELAY = Duration.ofMillis(250);
 
-    /** etcd refuses to remove a connected voter until the others have been connected for 5 s (mayRemoveMember). */
+    /** How long a removal is retried. etcd refuses it until the others are connected for 5 s (mayRemoveMember). */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(7);
 
     private static final String DATA_MISMATCH_REMEDY =
@@ -185,7 +185,7 @@ public record RollbackAcceptance(
         return LossGate.check(names.isEmpty() ? List.of(localName) : names, evidence, acceptLoss);
     }
 
-    /** A restored cluster has no name for a voter that has never started in it, but the previous one knows its host. */
+    /** Returns the absent voters. One that never started in the restored cluster is named as in the previous one. */
     private static List<Member> namedAbsentVoters(ClusterView previous, ClusterView restored) {
         return absentVoters(restored).stream()
                 .map(voter -> previous.members().stream()
@@ -244,7 +244,7 @@ public record RollbackAcceptance(
                 .toList();
     }
 
-    /** Refuses unless the acceptance can be written, so that no voter is removed in vain. */
+    /** Connects to the serving voters. Refuses unless the acceptance can be written, so no voter is removed in vain. */
     private Map<Member, EtcdConnection> connectToServingVoters(ClusterView restored) throws RequestRefusedException {
         if (restored.servingVoters().size() < restored.members().orElseThrow().quorum()) {
             throw refused("Too many voters are down or have different data: " + names(absentVoters(restored)) + ". "

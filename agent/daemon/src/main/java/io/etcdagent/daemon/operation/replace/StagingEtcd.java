@@ -44,8 +44,8 @@ public final class StagingEtcd {
     private static final int MAX_LOG_LINES = 200;
 
     /**
-     * These settings are passed as environment variables, because etcd ignores unknown variables but rejects unknown
-     * flags.
+     * The settings that are copied from etcd's unit. They are passed as environment variables, because etcd ignores
+     * unknown variables but rejects unknown flags.
      */
     private static final List<String> COPIED_SETTINGS = List.of(
             "name",
@@ -141,7 +141,7 @@ public final class StagingEtcd {
                 : new JoinSupport.SettingsChanged();
     }
 
-    /** A container that runs as another user than the agent could not read the staged data. Its files show that user. */
+    /** Returns an error if another user owns etcd's data: a container of that user could not read the staged data. */
     private static Optional<String> findOtherOwner(EtcdSettings settings) {
         Path directory = settings.dataDirectory().value();
         Path path = Files.exists(directory.resolve("member")) ? directory.resolve("member") : directory;

@@ -1,13 +1,6 @@
 /**
- * Operations that replace the local member or its whole cluster. They move old data aside instead of deleting it.
- *
- * <ul>
- *   <li>{@link MemberReplacement} gives this host a new member. {@link RecoverOperation} does that in the agent's own
- *       cluster, and {@link JoinOperation} in any.
- *   <li>{@link RebuildOperation} creates a new single-member cluster after a permanent loss of quorum, from data that
- *       {@link RestoredData} stages.
- *   <li>{@link RollbackAcceptance} accepts a restore that was performed without the agents.
- * </ul>
+ * Operations that replace the local member (recover, join) or its whole cluster (rebuild), and the acceptance of a
+ * restore that was performed without the agents. They move old data aside instead of deleting it.
  */
 @NullMarked
 package io.etcdagent.daemon.operation.replace;

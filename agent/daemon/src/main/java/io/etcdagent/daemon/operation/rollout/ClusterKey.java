@@ -30,13 +30,13 @@ public final class ClusterKey {
 
     private static final String ALGORITHM = "HmacSHA256";
 
-    /** Any client that can read the prefix can read the MACs, so a short key could be brute-forced offline. */
+    /** The minimum key length. etcd's clients can read the MACs, so a short key could be brute-forced offline. */
     private static final int MIN_BYTES = 32;
 
     private static final int MAX_BYTES = 1024;
     private static final int ID_LENGTH = 16;
 
-    /** Excludes group access, because the group may include users with read-only access to the agent. */
+    /** The permissions that the file may have. Its group gets none, because it may include read-only users. */
     private static final Set<PosixFilePermission> ALLOWED_PERMISSIONS = PosixFilePermissions.fromString("rwx------");
 
     /** Provides the key. It is read on every use, so that installing or replacing it needs no agent restart. */

@@ -31,10 +31,10 @@ public final class DefragmentScheduler implements AutoCloseable {
 
     private static final Duration POLL_INTERVAL = Duration.ofMinutes(1);
 
-    /** Each attempt checks all gates, which queries every member. */
+    /** The delay after a refused attempt. It is long, because each attempt queries every member for the gates. */
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
-    /** A smaller gain does not justify making a member unresponsive. */
+    /** The smallest gain that justifies making a member unresponsive. */
     private static final long MIN_RECLAIMABLE_BYTES = 100L << 20;
 
     private static final String REQUESTER = "ETCD_AGENT_DEFRAGMENT_WINDOW";

@@ -79,12 +79,12 @@ public final class HostChecks {
 
     private static final Logger log = LoggerFactory.getLogger(HostChecks.class);
 
-    /** Must be longer than the maximum duration of a check and shorter than the client's request timeout. */
+    /** How long to wait for the results. Must exceed the longest check, but stay below the client's request timeout. */
     private static final Duration RESULT_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
-    /** Keeps a result within the size limit of a value. Further findings appear after the first ones are fixed. */
+    /** The maximum number of findings in a result, so that it fits in a value. The rest appear once these are fixed. */
     private static final int MAX_FINDINGS = 30;
 
     private final SharedState etcd;

@@ -425,7 +425,7 @@ public record Rollout(
                 .toList();
     }
 
-    /** Invariant: a pending or skipped member retains no state from a previous step. */
+    /** Returns the member in a new state. Invariant: a pending or skipped one retains nothing from a previous step. */
     private static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, Progress progress, String now) {
         boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;

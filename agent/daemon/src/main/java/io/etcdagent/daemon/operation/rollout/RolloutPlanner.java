@@ -56,7 +56,7 @@ public final class RolloutPlanner {
      */
     private static final Duration AGENT_REGISTRATION_TIMEOUT = Duration.ofSeconds(6);
 
-    /** The same for learners, before that wait. It is shorter, because a learner may have no agent on purpose. */
+    /** How long to wait first for the agents of learners. It is shorter, because a learner may have none on purpose. */
     private static final Duration LEARNER_REGISTRATION_TIMEOUT = Duration.ofSeconds(2);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
@@ -201,7 +201,10 @@ public final class RolloutPlanner {
                 null);
     }
 
-    /** A learner needs new settings and versions like any member, but must not hold up the voters if it cannot take part. */
+    /**
+     * Returns the learners without an agent, or all of them for a defragmentation or without a quorum. A learner needs
+     * new settings and versions like any member, but must not hold up the voters.
+     */
     private List<Member> findLearnersToLeaveOut(RolloutKind kind, ClusterView cluster) throws RequestRefusedException {
         List<Member> learners =
                 allMembers(cluster).stream().filter(Member::learner).toList();
@@ -486,7 +489,7 @@ public final class RolloutPlanner {
                         .withRemedy("Install the hook on every node. It must be executable and owned by root.");
     }
 
-    /** Used only for a dry run. An actual start relies on the transaction in {@link RolloutStore#create}. */
+    /** Checks for a dry run that no other rollout is active. An actual start relies on {@link RolloutStore#create}. */
     private GateView checkNoOtherRollout(LocalNode node) {
         try {
             Optional<Rollout> active = findActive(node);

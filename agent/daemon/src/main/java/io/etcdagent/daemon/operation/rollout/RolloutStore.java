@@ -51,7 +51,7 @@ public final class RolloutStore {
     private final Keys keys;
     private final Duration callTimeout;
 
-    /** Cached because an idle agent polls the same finished rollout every few seconds. */
+    /** The rollout that was parsed last, cached because an idle agent polls the same one every few seconds. */
     private volatile @Nullable ParsedRollout lastParsed;
 
     public RolloutStore(EtcdFailover etcd, SharedState cache, Keys keys, Duration callTimeout) {

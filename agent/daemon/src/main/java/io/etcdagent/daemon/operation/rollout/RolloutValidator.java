@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class RolloutValidator {
 
-    /** Lower than the general line limit, because the requester is embedded in the disruption record of each step. */
+    /** The maximum length of the requester. Below the line limit, because each step's disruption record embeds it. */
     private static final int MAX_REQUESTER_LENGTH = FieldRules.MAX_LINE_LENGTH - 200;
 
     private RolloutValidator() {}

@@ -266,7 +266,7 @@ public final class Rollouts implements AutoCloseable {
         return toLocalView(store.find(id));
     }
 
-    /** Omits a rollout that was restored from another cluster's backup, because its state will never change. */
+    /** Returns the rollout's view, or empty if it came from another cluster's backup and so will never change. */
     private Optional<RolloutView> toLocalView(Optional<Rollout> stored) {
         Optional<LocalNode> local = node.get();
         return stored.filter(rollout ->
@@ -348,9 +348,7 @@ public final class Rollouts implements AutoCloseable {
         return local.isPresent() ? POLL_INTERVAL : STARTUP_POLL_INTERVAL;
     }
 
-    /**
-     * Acts on the current state rather than on events, so that a missed event only causes a delay of one poll interval.
-     */
+    /** Publishes and advances the rollout. Acts on state, not on events, so a missed event costs one poll interval. */
     private void process(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
         local.ifPresent(localNode -> worker.observe(current.filter(rollout -> rollout.belongsTo(localNode.cluster()))));
         if (current.isEmpty()) {

@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class StallDetector {
 
-    /** Longer than an agent needs to start and verify its member after an agent restart or a failure. */
+    /** How long a rollout may stall. Longer than a restarted or failed agent needs to start and verify its member. */
     private static final Duration STALL_TIMEOUT = Duration.ofMinutes(3);
 
     private record StepState(String rolloutId, String memberId, RolloutMemberState state) {}

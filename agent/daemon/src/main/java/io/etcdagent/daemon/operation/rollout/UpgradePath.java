@@ -25,7 +25,7 @@ final class UpgradePath {
      */
     private record Hop(EtcdVersion minSource, EtcdVersion minTarget, List<String> notes) {}
 
-    /** Based on etcd's upgrade guides (https://etcd.io/docs/latest/upgrades/) and the issues cited below. */
+    /** The known upgrades, from etcd's guides (https://etcd.io/docs/latest/upgrades/) and the issues cited below. */
     private static final List<Hop> HOPS = List.of(
             // 3.5.0 to 3.5.2 can lose writes in a crash (etcd-io/etcd#13766). etcd 3.5 writes only the hash of a new
             // password to the Raft log, which 3.4 ignores (etcd-io/etcd#11943).

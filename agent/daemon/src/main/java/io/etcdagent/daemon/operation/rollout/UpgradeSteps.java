@@ -48,7 +48,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class UpgradeSteps {
 
-    /** etcd's leader determines the cluster version every few seconds. */
+    /** How long to wait for the new cluster version, which etcd's leader determines every few seconds. */
     private static final Duration CLUSTER_VERSION_TIMEOUT = Duration.ofMinutes(2);
 
     private static final Duration BACKUP_TIMEOUT = Duration.ofHours(1);
