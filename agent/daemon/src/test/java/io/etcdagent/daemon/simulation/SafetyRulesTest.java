@@ -329,7 +329,7 @@ class SafetyRulesTest {
                     "the diagnosis of a lost quorum offers a rebuild",
                     Simulation.LOST_QUORUM,
                     new Mutation(
-                            "decision/advice/RepairPlanner",
+                            "decision/advice/QuorumRows",
                             "rebuild(\"Only if a majority of the members is permanently lost\")",
                             "List.<Step>of()")),
 

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.observation.cluster.ClusterSentences;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.Step;
@@ -14,8 +15,7 @@ final class ClusterEvidence {
     private ClusterEvidence() {}
 
     static ConditionResult twoClusters(Evidence evidence) {
-        return ConditionResult.metIfPresent(evidence.cluster()
-                .describeOtherClusters()
+        return ConditionResult.metIfPresent(ClusterSentences.describeOtherClusters(evidence.cluster())
                 .filter(text -> evidence.cluster().isSplit()));
     }
 
@@ -25,7 +25,7 @@ final class ClusterEvidence {
 
     static ConditionResult memberAbsent(Evidence evidence) {
         return ConditionResult.metIfPresent(evidence.members().stream()
-                .flatMap(member -> evidence.cluster().describeAbsence(member).stream())
+                .flatMap(member -> ClusterSentences.describeAbsence(evidence.cluster(), member).stream())
                 .reduce((first, second) -> first + " " + second));
     }
 

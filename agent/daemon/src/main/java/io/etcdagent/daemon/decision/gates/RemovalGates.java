@@ -12,6 +12,7 @@ import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.observation.cluster.ClusterSentences;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
@@ -102,7 +103,7 @@ public final class RemovalGates {
 
     private static GateResult clusterReachable(RemovalContext context) {
         ClusterView cluster = context.cluster();
-        return cluster.describeOtherClusters()
+        return ClusterSentences.describeOtherClusters(cluster)
                 .map(conflict -> fail(conflict))
                 .or(() -> StopGates.checkMemberList(cluster))
                 .orElseGet(() -> pass(

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterSentences;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
@@ -125,7 +126,7 @@ public final class StopGates {
      * Passes if the member list can be trusted and contains the local member, and all responses are from one cluster.
      */
     static GateResult clusterReachable(ClusterView cluster) {
-        Optional<GateResult> failure = cluster.describeOtherClusters()
+        Optional<GateResult> failure = ClusterSentences.describeOtherClusters(cluster)
                 .map(conflict -> fail(conflict))
                 .or(() -> checkClientTls(cluster))
                 .or(() -> checkMemberList(cluster));

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.client;
 
 import io.etcd.jetcd.api.ResponseHeader;
+import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 
@@ -43,5 +44,19 @@ public record MemberList(ClusterId clusterId, List<Member> members) {
 
     public int quorum() {
         return voters().size() / 2 + 1;
+    }
+
+    /**
+     * Returns whether this cluster was rebuilt from one of these members. A rebuild preserves the name and URLs of
+     * the source member, although the peer URLs may have been updated since. A repurposed host may serve an unrelated
+     * cluster, which this node must not join.
+     */
+    public boolean isRebuiltFrom(Collection<Member> originalMembers) {
+        return members.stream()
+                .anyMatch(member -> originalMembers.stream()
+                        .anyMatch(originalMember -> originalMember.name().equals(member.name())
+                                && (originalMember.peerUrls().equals(member.peerUrls())
+                                        || originalMember.clientUrls().stream()
+                                                .anyMatch(member.clientUrls()::contains))));
     }
 }

@@ -71,9 +71,6 @@ public record ClusterView(
      */
     public static final long MAX_LAG = 1000;
 
-    /** The ID that etcd derives from its default peer URL and token. */
-    private static final ClusterId DEFAULT_ID = ClusterId.parse("cdf818194e3a8c32");
-
     private static final Set<Symptom> SLOWNESS =
             Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK, Symptom.PACKET_LOSS);
 
@@ -466,8 +463,8 @@ public record ClusterView(
                                 || other.members()
                                         .clusterId()
                                         .equals(members.orElseThrow().clusterId())
-                                || OtherClusterDetector.isRebuiltFrom(
-                                        members.orElseThrow().members(), other.members()))
+                                || other.members()
+                                        .isRebuiltFrom(members.orElseThrow().members()))
                         .findFirst());
     }
 
@@ -495,24 +492,6 @@ public record ClusterView(
         Map<MemberList, OtherCluster> clusters = new LinkedHashMap<>();
         otherClusters.forEach(other -> clusters.putIfAbsent(other.members(), other));
         return List.copyOf(clusters.values());
-    }
-
-    /** Describes the other live clusters in a sentence, if there are any. */
-    public Optional<String> describeOtherClusters() {
-        String prefix = isSplit()
-                ? "Two clusters are live and accept writes: " + (servingVoters().isEmpty() ? "" : "this cluster and ")
-                : "This node's cluster has no quorum, but another cluster is live: ";
-        boolean fromDefaults = otherClusters.stream()
-                .map(OtherCluster::members)
-                .anyMatch(list ->
-                        list.clusterId().equals(DEFAULT_ID) && list.members().size() == 1);
-        String cause = fromDefaults && isSplit()
-                ? " etcd first ran with its defaults there, and ignores ETCD_INITIAL_CLUSTER once it has data."
-                : "";
-        return distinctOtherClusters().stream()
-                .map(OtherCluster::describe)
-                .reduce((first, next) -> first + ", " + next)
-                .map(others -> prefix + others + "." + cause);
     }
 
     /** Returns the members whose client port fails the TLS handshake, in member list order. */
@@ -609,12 +588,6 @@ public record ClusterView(
         return servingVoters().stream()
                 .flatMap(voter -> observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
                 .toList();
-    }
-
-    /** Returns a sentence about the member's absence, or empty if it is not absent. */
-    public Optional<String> describeAbsence(Member member) {
-        return Optional.ofNullable(absences.get(member.id()))
-                .map(duration -> name(member) + " has not responded for at least " + Finding.format(duration) + ".");
     }
 
     public FailureTolerance failureTolerance() {

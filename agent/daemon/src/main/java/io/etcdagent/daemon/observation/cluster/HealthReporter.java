@@ -195,7 +195,7 @@ public final class HealthReporter {
                 .filter(member -> !isExplained(member, view))
                 .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
                 .forEach(member -> reasons.addAll(memberProblems(view, member, additional)));
-        members.forEach(member -> view.describeAbsence(member)
+        members.forEach(member -> ClusterSentences.describeAbsence(view, member)
                 .ifPresent(message -> reasons.add(about(member, ReasonKind.MEMBER, message))));
         reasons.addAll(describe(
                 view,
@@ -273,7 +273,7 @@ public final class HealthReporter {
     /** Returns the most severe findings, worst first. They apply to both the cluster and this node. */
     private static List<Reason> clusterWideFindings(ClusterView cluster) {
         List<Reason> reasons = new ArrayList<>();
-        cluster.describeOtherClusters()
+        ClusterSentences.describeOtherClusters(cluster)
                 .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.OTHER_CLUSTER, message)));
         cluster.dataLoss().cluster().ifPresent(message -> reasons.add(Reason.problem(ReasonKind.LOST_WRITES, message)));
         return reasons;

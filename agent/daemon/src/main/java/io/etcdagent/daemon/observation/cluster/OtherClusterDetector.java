@@ -20,7 +20,6 @@ import io.etcdagent.protocol.HealthReport.CheckView;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -113,7 +112,7 @@ public final class OtherClusterDetector implements AutoCloseable {
      * that their cluster is not reported as a split brain or a rebuild.
      */
     public void moveTo(Optional<PersistedMembers> members) {
-        boolean related = members.filter(list -> isRebuiltFrom(knownMembers.values(), list.toMemberList()))
+        boolean related = members.filter(list -> list.toMemberList().isRebuiltFrom(knownMembers.values()))
                 .isPresent();
         switchCluster.accept(members);
         if (!related) {
@@ -224,7 +223,7 @@ public final class OtherClusterDetector implements AutoCloseable {
                 }
                 // Throws if the member has no quorum, in which case it is not a live cluster.
                 list = fetchConfirmedList(url);
-                boolean hasKnownMember = isRebuiltFrom(knownMembers.values(), list);
+                boolean hasKnownMember = list.isRebuiltFrom(knownMembers.values());
                 boolean isOther = list.clusterId().equals(currentList.clusterId())
                         ? isFork(view, url, list)
                         : peers.contains(url) || isEndpoint(view, url) || hasKnownMember;
@@ -313,20 +312,6 @@ public final class OtherClusterDetector implements AutoCloseable {
                 .collect(Collectors.joining(", "));
     }
 
-    /**
-     * Returns whether the other cluster was rebuilt from one of these members. A rebuild preserves the name and URLs of
-     * the source member, although the peer URLs may have been updated since. A repurposed host may serve an unrelated
-     * cluster, which this node must not join.
-     */
-    static boolean isRebuiltFrom(Collection<Member> originalMembers, MemberList otherCluster) {
-        return otherCluster.members().stream()
-                .anyMatch(member -> originalMembers.stream()
-                        .anyMatch(originalMember -> originalMember.name().equals(member.name())
-                                && (originalMember.peerUrls().equals(member.peerUrls())
-                                        || originalMember.clientUrls().stream()
-                                                .anyMatch(member.clientUrls()::contains))));
-    }
-
     /** Observes another cluster without switching to it. */
     public ClusterView preview(MemberList otherCluster) {
         return probe.apply(otherCluster);
@@ -341,7 +326,7 @@ public final class OtherClusterDetector implements AutoCloseable {
     /** Returns the health check that reports other clusters, or empty if there are none. */
     public Optional<CheckView> check() {
         ClusterView view = cluster.get();
-        return view.describeOtherClusters()
+        return ClusterSentences.describeOtherClusters(view)
                 .map(conflict -> new CheckView(
                         "other-cluster",
                         view.isSplit() ? CheckState.CRITICAL : CheckState.WARNING,

@@ -45,7 +45,7 @@ class HeadlineTest {
         ClusterView view = fixture.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY_CLUSTERS);
 
         assertTrue(view.isSplit());
-        assertHeadline(view.describeOtherClusters().orElseThrow(), view);
+        assertHeadline(ClusterSentences.describeOtherClusters(view).orElseThrow(), view);
     }
 
     @ParameterizedTest

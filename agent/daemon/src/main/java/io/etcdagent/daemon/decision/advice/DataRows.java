@@ -1,0 +1,120 @@
+package io.etcdagent.daemon.decision.advice;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Data;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.Step;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Collectors;
+
+/** Plans for the cluster's data: alarms, lost writes, and a quorum that depends on data that differs. */
+final class DataRows extends Rows {
+
+    DataRows(Assessment state, GatePreview gates) {
+        super(state, gates);
+    }
+
+    Plan resolveCorruption() {
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
+                Steps.etcdctl("Compare the members", state, "endpoint", "hashkv"),
+                Step.at(Place.OPERATOR_CHOOSES, "If one member differs from the majority", Control.STOP)
+                        .optional(),
+                Steps.etcdctl("When the hashes of all running members match", state, "alarm", "disarm")
+                        .optional(),
+                Steps.RECOVER
+                        .withPurpose("Then, to replace the stopped member")
+                        .on(Place.OPERATOR_CHOOSES)
+                        .optional(),
+                Steps.previewRebuild(
+                                Place.OPERATOR_CHOOSES,
+                                "If there is no majority, stop all members except the one to keep. Then",
+                                Optional.empty())
+                        .optional());
+    }
+
+    /**
+     * Plans the clearing of NOSPACE, which requires every listed member. A local member that needs replacing is first
+     * removed with etcdctl, because the agent cannot take the lock.
+     */
+    Plan freeSpace() {
+        if (!isServing() && state.member().isPresent()) {
+            return needsReplacement()
+                    ? Plan.of(
+                            RepairAction.REMOVE,
+                            withConsent(removeWithEtcdctl(
+                                    "NOSPACE blocks the replacement while this member is listed. To remove it",
+                                    state.member().get())))
+                    : readLog();
+        }
+        return Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM))
+                .unlessRefusedBy(gates.clearAlarm());
+    }
+
+    /** Returns whether the cluster has lost writes, or its quorum depends on voters that were rolled back. */
+    boolean hasLostWrites() {
+        List<Member> serving = target.servingVoters();
+        long intact = serving.stream()
+                .filter(voter -> !target.rolledBackMembers().containsKey(voter.id()))
+                .count();
+        return target.dataLoss().cluster().isPresent() || (intact < serving.size() && intact < quorumSize());
+    }
+
+    Plan resolveLostWrites() {
+        return chooseHistory().unlessRefusedBy(gates.acceptRollback());
+    }
+
+    private Plan chooseHistory() {
+        Step accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
+        if (canKeepUniqueWrites()) {
+            return keepLocalWritesOr(accept.withPurpose("To give them up and continue with the restored data instead"));
+        }
+        if (state.uniqueWrites().level() == Level.CERTAIN
+                || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
+            return Plan.of(RepairAction.CHOOSE_CLUSTER, accept).or(keepLocalWrites());
+        }
+        List<Member> down =
+                otherVoters().stream().filter(voter -> !target.isServing(voter)).toList();
+        return down.isEmpty()
+                ? Plan.of(RepairAction.ACCEPT_ROLLBACK, accept)
+                : askHosts("To see whether the missing writes still exist", down)
+                        .or(accept);
+    }
+
+    /** Returns whether some serving voters are intact, but the quorum needs a diverged one, so none can be replaced. */
+    boolean dependsOnDivergedVoter() {
+        List<Member> serving = target.servingVoters();
+        long intact =
+                serving.stream().filter(voter -> !target.isDiverged(voter)).count();
+        return intact > 0 && intact < serving.size() && intact < quorumSize();
+    }
+
+    Plan keepIntactData() {
+        Map<Boolean, List<Member>> byDivergence =
+                target.servingVoters().stream().collect(Collectors.partitioningBy(target::isDiverged));
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
+                Step.manual(
+                        "The quorum depends on a member whose data differs. Bring back the missing voters with their data"),
+                Step.here("If that data is lost, begin an outage", Control.STOP)
+                        .on(hosts(byDivergence.getOrDefault(true, List.of())))
+                        .onlyIf(Condition.QUORUM_LOST),
+                Steps.previewRebuild(
+                                Place.named(byDivergence
+                                        .getOrDefault(false, List.of())
+                                        .get(0)
+                                        .hostName()),
+                                "Then",
+                                Optional.empty())
+                        .onlyIf(Condition.QUORUM_LOST));
+    }
+}

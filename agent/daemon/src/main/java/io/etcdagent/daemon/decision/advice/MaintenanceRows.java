@@ -1,0 +1,73 @@
+package io.etcdagent.daemon.decision.advice;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Data;
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.Step;
+import io.etcdagent.protocol.UnlockRequest;
+import java.util.Optional;
+
+/** Plans for a member that is under maintenance, on this host or another. */
+final class MaintenanceRows extends Rows {
+
+    MaintenanceRows(Assessment state, GatePreview gates) {
+        super(state, gates);
+    }
+
+    Optional<Disruption> otherRecord() {
+        return state.disruption().filter(record -> !state.isOwn(record));
+    }
+
+    Plan awaitOtherHost() {
+        Disruption record = otherRecord().orElseThrow();
+        Optional<Member> member =
+                state.otherMembers().stream().filter(record::isFor).findFirst();
+        Plan plan = Plan.of(
+                RepairAction.DIAGNOSE,
+                Step.FIND_CAUSE.withPurpose("To see how to end the maintenance").on(record.host()));
+        if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
+                .isPresent()) {
+            return plan;
+        }
+        return plan.or(onTargetHost(UnlockRequest.forceStep(record.operation(), record.host())));
+    }
+
+    /**
+     * Returns whether there is maintenance to attend to. A member that needs new data is replaced instead, unless the
+     * record of a reboot blocks the repair of the others.
+     */
+    boolean isUnderMaintenance() {
+        if (!isServing()) {
+            return state.disruption().isPresent() && state.member().isEmpty();
+        }
+        return (state.disruption().isPresent() || state.intent() != Intent.NONE)
+                && (!state.needsNewData() || (awaitsReboot() && state.data() == Data.ABSENT));
+    }
+
+    private boolean awaitsReboot() {
+        return state.disruption()
+                .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
+                .isPresent();
+    }
+
+    Plan endMaintenance() {
+        return switch (state.intent()) {
+            case KEEP_STOPPED ->
+                Plan.of(
+                        RepairAction.START,
+                        awaitsReboot() ? Steps.RELEASE_REBOOT_LOCK : Steps.START.withPurpose("To end the maintenance"));
+            case OPERATING, KEEP_RUNNING -> await();
+            case NONE ->
+                await().or(state.disruption()
+                        .map(record -> UnlockRequest.forceStep(record.operation(), record.host()))
+                        .orElseThrow());
+        };
+    }
+}

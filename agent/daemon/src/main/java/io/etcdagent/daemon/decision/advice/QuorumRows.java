@@ -1,0 +1,185 @@
+package io.etcdagent.daemon.decision.advice;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.Data;
+import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.Step;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Collectors;
+
+/** Plans for a cluster that has no quorum, or that this host cannot find. */
+final class QuorumRows extends Rows {
+
+    QuorumRows(Assessment state, GatePreview gates) {
+        super(state, gates);
+    }
+
+    Plan findCluster() {
+        Plan plan = target.missingInitialPeers().isEmpty()
+                ? Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional())
+                : Plan.of(
+                        RepairAction.FIX_MANUALLY,
+                        bringBack(target.missingInitialPeers()),
+                        Steps.join(List.of()).optional());
+        if (state.host().rebuildSource().isPresent()) {
+            return plan.or(rebuild("If no member is left"));
+        }
+        return state.data() == Data.SUSPECT
+                ? plan
+                : plan.or(
+                        startUnit("Only if you intend to create a new cluster").optional());
+    }
+
+    Plan restoreQuorum() {
+        if (!target.otherClusters().isEmpty()) {
+            OtherCluster other = target.otherClusters().get(0);
+            return Plan.of(
+                    RepairAction.JOIN,
+                    Steps.join(other.endpoint())
+                            .withPurpose("If " + other.describe() + " has replaced this one")
+                            .onlyIf(Condition.LOSS_ACCEPTED));
+        }
+        List<Member> silent = otherVoters().stream()
+                .filter(voter -> target.status(voter.id()).isEmpty())
+                .toList();
+        Plan plan;
+        if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
+            // Waiting cannot help here. Only its own host can tell whether a running member still has its files.
+            plan = (otherVoters().isEmpty()
+                            ? Plan.of(RepairAction.REBUILD)
+                            : askHosts("To check the remaining data", otherVoters()))
+                    .or(rebuild("There is no quorum without this member"));
+        } else if (otherVoters().isEmpty()) {
+            plan = readLog();
+        } else {
+            plan = reconnect(silent)
+                    .or(
+                            target.outage().compareTo(RepairPlanner.MIN_OUTAGE) < 0
+                                    ? List.of()
+                                    : rebuild("Only if a majority of the members is permanently lost"));
+        }
+        return (state.data() == Data.OTHER_CLUSTER || state.data() == Data.ROLLED_BACK)
+                        && state.process() == ProcessState.DOWN
+                ? plan.or(startUnit("Instead, if all members were restored from the same snapshot")
+                        .on(Place.EVERY_HOST)
+                        .optional())
+                : plan;
+    }
+
+    /**
+     * Plans how to regain contact with the silent voters. A host that is cut off cannot tell that from members that are
+     * down, and their hosts send the operator here. The first step therefore covers both, and is not another command to
+     * find the cause.
+     */
+    private Plan reconnect(List<Member> silent) {
+        if (silent.size() == 1 && hasUnusablePeerUrl(silent.get(0))) {
+            return Plan.of(
+                    RepairAction.FIX_MANUALLY,
+                    Step.manual("The quorum needs the added member, whose peer URL "
+                            + silent.get(0).peerUrls().get(0)
+                            + " leads to this host. If that is intended, start its etcd"));
+        }
+        List<Member> missing = silent.stream()
+                .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
+                .toList();
+        Step first = missing.isEmpty()
+                ? Step.manual("Check the network, the firewalls and the certificates between the peer ports")
+                : bringBack(hosts(missing));
+        return silent.isEmpty()
+                ? Plan.of(RepairAction.FIX_MANUALLY, first)
+                : Plan.of(
+                        RepairAction.DIAGNOSE,
+                        first,
+                        Step.FIND_CAUSE.on(hosts(silent)).optional());
+    }
+
+    private static Step bringBack(List<String> hosts) {
+        return Step.manual(
+                "Bring back " + hosts.stream().map(NextStep::sanitizeName).collect(Collectors.joining(" or "))
+                        + ", which loses nothing. If etcd runs there, repair the network");
+    }
+
+    /**
+     * Selects the source that loses least: the responding member with the highest commit index, or else the best source
+     * on this host. Ties go to the lowest ID, so that all hosts name the same one.
+     */
+    private List<Step> rebuild(String condition) {
+        boolean responds =
+                state.member().filter(target.statusByMember()::containsKey).isPresent();
+        if (responds && state.data() == Data.ABSENT) {
+            return List.of(saveDeletedData(condition + ". To save the data of the running etcd for a rebuild")
+                    .onlyIf(Condition.QUORUM_LOST));
+        }
+        Optional<Member> latest = target.statusByMember().entrySet().stream()
+                .filter(entry -> !target.isDiverged(entry.getKey()))
+                .min(Comparator.comparing((Map.Entry<Member, MemberStatus> entry) ->
+                                -entry.getValue().raftIndex())
+                        .thenComparing(entry -> entry.getKey().id()))
+                .map(Map.Entry::getKey)
+                .filter(state.otherMembers()::contains);
+        List<Step> steps = new ArrayList<>();
+        latest.ifPresent(member -> steps.add(Steps.previewRebuild(
+                Place.wholeClusterOr(member.hostName()),
+                condition + ". To rebuild from the latest data",
+                Optional.empty())));
+        // That comparison covers neither a backup nor a local member that does not respond.
+        state.host()
+                .rebuildSource()
+                .filter(source ->
+                        latest.isEmpty() || !responds || source.backup().isPresent())
+                .ifPresent(source -> steps.add(Steps.previewRebuild(
+                        Place.WHOLE_CLUSTER,
+                        (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
+                                + (source.backup().isPresent() ? "a backup at" : "the surviving data, which here has")
+                                + " revision " + source.revision(),
+                        source.backup())));
+        if (steps.isEmpty()) {
+            return List.of(Steps.previewRebuild(
+                            Place.WHOLE_CLUSTER,
+                            "If no member has usable data, copy a backup to this host. Then",
+                            Optional.of(Path.of("FILE")))
+                    .optional());
+        }
+        // The agent there may have started later, and would not mention a rebuild yet.
+        otherVoters().stream()
+                .filter(voter -> voter.isStarted()
+                        && target.liveness(voter) == Liveness.ALIVE
+                        && target.status(voter.id()).isEmpty())
+                .forEach(voter -> steps.add(Steps.previewRebuild(
+                        Place.wholeClusterOr(voter.hostName()),
+                        "Before that, to see whether another host has a higher revision",
+                        Optional.empty())));
+
+        if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
+            // The voters that stand in the way are stopped only if none of them can be serving clients.
+            if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
+                return List.of();
+            }
+            List<Member> running = target.members().orElseThrow().voters().stream()
+                    .filter(voter -> target.liveness(voter) == Liveness.ALIVE)
+                    .toList();
+            steps.add(
+                    0,
+                    Step.here("Only if the running members cannot form a quorum", Control.STOP)
+                            .on(hosts(running)));
+        }
+        return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
+    }
+}
