@@ -91,7 +91,7 @@ runner:
 
 # Java tests without etcd
 
-simulation_tests := **/simulation/*Test
+simulation_tests := **/simulation/*/*Test
 unit_tests := *Test,!$(simulation_tests)
 with_long := -DexcludedGroups=none
 only_long := $(with_long) -Dgroups=long

@@ -1,6 +1,6 @@
 /**
- * The commands of the client, {@code etcd-agentctl}, and the layout of their output. Each is a {@link Subcommand} that
- * {@link Main} registers and that reaches the agent and the terminal through {@link EtcdAgentCtl}.
+ * The commands of the client, {@code etcd-agentctl}, and the layout of their output. Each is a {@code Subcommand} that
+ * {@link Main} registers and that reaches the agent and the terminal through {@code EtcdAgentCtl}.
  */
 @NullMarked
 package io.etcdagent.ctl;

@@ -3,6 +3,8 @@ package io.etcdagent.ctl;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.ctl.core.AgentOptions;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.Script;

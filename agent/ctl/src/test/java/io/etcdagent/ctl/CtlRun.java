@@ -2,6 +2,7 @@ package io.etcdagent.ctl;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.etcdagent.ctl.core.AgentOptions;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.testkit.Await;
 import java.io.BufferedReader;

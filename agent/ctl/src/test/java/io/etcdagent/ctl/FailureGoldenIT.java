@@ -1,9 +1,9 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
-import io.etcdagent.daemon.etcd.client.Alarm;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.RawStubs;
+import io.etcdagent.daemon.etcd.grpc.RawStubs;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Commands;

@@ -2,6 +2,7 @@ package io.etcdagent.ctl;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.daemon.api.http.ProblemType;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -7,6 +7,7 @@ import static io.etcdagent.ctl.ResponseFixtures.SOFT_GATE;
 import static io.etcdagent.ctl.ResponseFixtures.operation;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;

@@ -6,6 +6,7 @@ import static io.etcdagent.ctl.ResponseFixtures.rollout;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.params.provider.Arguments.arguments;
 
+import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.GuardRequest;

@@ -5,9 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.simulation.Command;
-import io.etcdagent.daemon.simulation.CommandParser;
-import io.etcdagent.daemon.simulation.RetryNextSteps;
+import io.etcdagent.daemon.simulation.operator.Command;
+import io.etcdagent.daemon.simulation.operator.CommandParser;
+import io.etcdagent.daemon.simulation.operator.RetryNextSteps;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;

@@ -4,6 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.etcdagent.ctl.backup.SnapshotTarget;
+import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.file.Files;

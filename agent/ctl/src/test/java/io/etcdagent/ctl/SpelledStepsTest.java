@@ -5,9 +5,11 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.daemon.decision.advice.RepairPlannerTest;
-import io.etcdagent.daemon.simulation.Command;
-import io.etcdagent.daemon.simulation.Invocation;
+import io.etcdagent.daemon.simulation.operator.Command;
+import io.etcdagent.daemon.simulation.operator.Invocation;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Call;

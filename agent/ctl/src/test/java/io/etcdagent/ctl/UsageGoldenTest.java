@@ -2,6 +2,7 @@ package io.etcdagent.ctl;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.net.StandardProtocolFamily;

@@ -2,9 +2,9 @@ package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.api.http.HttpServer;
 import io.etcdagent.daemon.config.AgentConfig;
-import io.etcdagent.daemon.etcd.client.ClientTls;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
-import io.etcdagent.daemon.etcd.client.GrpcConnections;
+import io.etcdagent.daemon.etcd.grpc.GrpcConnections;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;

@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.client.LeaseId;
+import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.Problem;

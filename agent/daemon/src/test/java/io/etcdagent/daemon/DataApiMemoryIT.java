@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.client.LeaseId;
+import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.Problem;

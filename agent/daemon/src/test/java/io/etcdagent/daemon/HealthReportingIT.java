@@ -10,7 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.decision.nextstart.PendingRestart;
 import io.etcdagent.daemon.decision.nextstart.PreflightReport;
 import io.etcdagent.daemon.observation.resources.Check;
-import io.etcdagent.daemon.operation.Guard;
+import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.DiagnosisId;

@@ -5,6 +5,7 @@ import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.base.DescribedPredicate.not;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.assignableTo;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPackage;
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideOutsideOfPackages;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
@@ -25,11 +26,11 @@ import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.observation.cluster.ClusterAccess;
-import io.etcdagent.daemon.observation.cluster.ClusterProbe;
-import io.etcdagent.daemon.observation.cluster.HealthMonitor;
-import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.observation.monitor.ClusterAccess;
+import io.etcdagent.daemon.observation.monitor.HealthMonitor;
+import io.etcdagent.daemon.observation.probe.ClusterProbe;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
+import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.NextStep;
@@ -65,7 +66,12 @@ class LayersTest {
             "operation.replace",
             "operation.membership",
             "operation.maintenance",
+            "operation.restart",
+            "operation.guard",
+            "operation.engine",
             "operation",
+            "operation.member",
+            "operation.state",
             "backup",
             "decision.diagnosis",
             "decision.advice",
@@ -73,13 +79,21 @@ class LayersTest {
             "decision.nextstart",
             "decision.steps",
             "decision.assessment",
+            "observation.network",
             "observation.resources",
             "observation.rollback",
+            "observation.monitor",
+            "observation.history",
+            "observation.probe",
             "observation.cluster",
             "etcd.coordination",
             "etcd.settings",
             "etcd.keyspace",
+            "etcd.grpc",
             "etcd.client",
+            "etcd.net",
+            "etcd.tls",
+            "etcd.model",
             "host.certificates",
             "host.kubelet",
             "host.systemd",
@@ -131,10 +145,12 @@ class LayersTest {
     void operationEngine_dependsOnNoProcedurePackage() {
         noClasses()
                 .that()
-                .resideInAPackage(packageName("operation"))
+                .resideInAnyPackage(packageName("operation"), packageName("operation.engine"))
                 .should()
                 .dependOnClassesThat()
                 .resideInAnyPackage(
+                        packageName("operation.restart"),
+                        packageName("operation.guard"),
                         packageName("operation.replace"),
                         packageName("operation.membership"),
                         packageName("operation.maintenance"))
@@ -147,6 +163,12 @@ class LayersTest {
                 .should()
                 .notDependOnEachOther()
                 .ignoreDependency(resideInAPackage(packageName("operation.catalog")), alwaysTrue())
+                .ignoreDependency(
+                        alwaysTrue(),
+                        resideInAnyPackage(
+                                packageName("operation.engine"),
+                                packageName("operation.member"),
+                                packageName("operation.state")))
                 .check(CLASSES);
     }
 
@@ -154,7 +176,9 @@ class LayersTest {
     void observation_givesNoAdvice() {
         noClasses()
                 .that()
-                .resideInAnyPackage(packageName("observation.cluster"), packageName("observation.rollback"))
+                .resideInAPackage(packageName("observation.."))
+                .and()
+                .resideOutsideOfPackage(packageName("observation.resources"))
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(NextStep.class, Step.class)
@@ -281,7 +305,11 @@ class LayersTest {
     void grpc_isUsedOnlyByEtcdPackage() {
         noClasses()
                 .that()
-                .resideOutsideOfPackage(packageName("etcd.client"))
+                .resideOutsideOfPackages(
+                        packageName("etcd.grpc"),
+                        packageName("etcd.client"),
+                        packageName("etcd.model"),
+                        packageName("etcd.tls"))
                 .should()
                 .dependOnClassesThat()
                 .resideInAnyPackage("io.grpc..", "io.etcd..")
@@ -311,7 +339,11 @@ class LayersTest {
         noClasses()
                 .that()
                 .resideOutsideOfPackages(
-                        packageName("api.http"), packageName("api.watchdog"), packageName("etcd.client"))
+                        packageName("api.http"),
+                        packageName("api.watchdog"),
+                        packageName("etcd.grpc"),
+                        packageName("etcd.net"),
+                        packageName("etcd.tls"))
                 .and()
                 .doNotHaveFullyQualifiedName(ThreadPools.class.getName())
                 .should()

@@ -2,10 +2,10 @@ package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
-import io.etcdagent.daemon.etcd.client.ClientTls;
-import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.spelling.Spelling;

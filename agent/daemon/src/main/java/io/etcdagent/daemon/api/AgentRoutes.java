@@ -16,7 +16,7 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.SnapshotQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
-import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;

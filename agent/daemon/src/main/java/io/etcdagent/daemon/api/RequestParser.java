@@ -6,7 +6,7 @@ import io.etcdagent.daemon.api.http.Request;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.Sha256;
-import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.GuardRequest;

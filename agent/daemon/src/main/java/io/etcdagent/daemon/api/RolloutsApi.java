@@ -6,7 +6,7 @@ import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Response.Subscriber;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;

@@ -2,11 +2,11 @@ package io.etcdagent.daemon.backup;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.KvHash;
-import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotFile;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotFile.VerifiedSnapshot;
+import io.etcdagent.daemon.etcd.model.KvHash;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.files.MountTable;

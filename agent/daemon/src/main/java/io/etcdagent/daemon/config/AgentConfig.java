@@ -2,12 +2,12 @@ package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.etcd.client.Credentials;
-import io.etcdagent.daemon.etcd.client.EtcdLogin;
-import io.etcdagent.daemon.etcd.client.TlsFiles;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.grpc.Credentials;
+import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import java.net.InetSocketAddress;

@@ -16,6 +16,8 @@ import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action.Shell;
@@ -62,7 +64,7 @@ public final class GateCheck {
     }
 
     /** Returns a failed gate if the operation stops or starts etcd, and the agent cannot do that. */
-    Optional<GateView> checkControl(OperationKind kind) {
+    public Optional<GateView> checkControl(OperationKind kind) {
         try {
             // The jobs that the guard permits are run by other programs, but only a start ends their maintenance.
             boolean guarded = (kind == OperationKind.GUARD || kind == OperationKind.REBOOT_LOCK)

@@ -19,7 +19,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
     private static final Logger log = LoggerFactory.getLogger(HookRunner.class);
 
     /** How long a hook may take to exit after a stop request. */
-    static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
+    public static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration MAX_POLL_INTERVAL = Duration.ofMillis(500);
 
@@ -34,7 +34,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
      *
      * @return the failure, or empty if the hook succeeded
      */
-    Optional<String> run(OperationRun run, String name) throws InterruptedException {
+    public Optional<String> run(OperationRun run, String name) throws InterruptedException {
         run.advance(Phase.HOOK, "running hook '" + name + "'");
         try {
             hooks.setTargetVersion(Optional.ofNullable(run.request().targetVersion()));
@@ -70,7 +70,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
                 });
     }
 
-    String timeoutMessage(String name) {
+    public String timeoutMessage(String name) {
         return OperationRequest.isRebootHook(name)
                 ? "Hook '" + name + "' failed: the host did not shut down within " + timeout.toSeconds() + " s."
                 : "Hook '" + name + "' timed out after " + timeout.toSeconds() + " s and was stopped.";
@@ -81,7 +81,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
      * requested a reboot is treated as running, because the agent must not start etcd or remove the disruption record
      * just before the host shuts down.
      */
-    static Optional<Hooks.HookResult> readResult(Hooks.RunningHook hook) throws UnitException {
+    public static Optional<Hooks.HookResult> readResult(Hooks.RunningHook hook) throws UnitException {
         return hook.result().filter(result -> !result.succeeded() || !OperationRequest.isRebootHook(hook.name()));
     }
 

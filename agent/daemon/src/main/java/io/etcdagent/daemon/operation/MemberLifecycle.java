@@ -7,14 +7,21 @@ import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PeerConnectivityGate;
 import io.etcdagent.daemon.decision.gates.StartGates;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.PortState;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.net.PortState;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.resources.PeerStreams;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.EtcdStarter;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.daemon.operation.member.MemberStart;
+import io.etcdagent.daemon.operation.member.RescueTimerRenewal;
+import io.etcdagent.daemon.operation.member.UnsafeStartException;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -80,7 +87,7 @@ public final class MemberLifecycle {
     }
 
     /** Returns whether a quorum confirms that the local member was removed from the cluster. May probe the members. */
-    boolean isMemberRemoved() {
+    public boolean isMemberRemoved() {
         ConfiguredMember configured = localEtcd.configuredMember().orElse(null);
         if (configured == null || configured.lastKnownId().isEmpty()) {
             return false;
@@ -91,7 +98,7 @@ public final class MemberLifecycle {
                 && configured.findIn(cluster.members().orElseThrow()) instanceof ConfiguredMember.Membership.Removed;
     }
 
-    boolean isRemoved(MemberId member) {
+    public boolean isRemoved(MemberId member) {
         return observer.observeCluster().confirmsAbsenceOf(member);
     }
 
@@ -126,7 +133,7 @@ public final class MemberLifecycle {
     }
 
     /** Returns whether etcd may be running, regardless of the state of its unit. */
-    boolean mayBeListening() {
+    public boolean mayBeListening() {
         return findListener(localEtcd.listenUrls()).isPresent();
     }
 
@@ -154,7 +161,7 @@ public final class MemberLifecycle {
      *
      * @param checkpoint the interrupted operation, or null if only its disruption record remains
      */
-    MemberStart newResumedStart(
+    public MemberStart newResumedStart(
             LocalNode node,
             @Nullable OperationCheckpoint checkpoint,
             RescueTimerRenewal timer,
@@ -197,7 +204,7 @@ public final class MemberLifecycle {
      *
      * @param priorFailure a failure of the stop or the hook, which fails the operation; null if there was none
      */
-    OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
+    public OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
         MemberStart start = newStart(run);
         start.useBriefProgress();

@@ -3,6 +3,8 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationState;
@@ -11,10 +13,10 @@ import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.Optional;
 
-/** An operation on the local member. It runs entirely on the worker thread of {@link Operations}. */
+/** An operation on the local member. It runs entirely on the worker thread of {@code Operations}. */
 public abstract class Operation {
 
-    protected final OperationRun run;
+    public final OperationRun run;
     protected final OperationServices services;
     protected final LocalEtcd localEtcd;
     protected final ClusterObserver observer;
@@ -38,10 +40,10 @@ public abstract class Operation {
     }
 
     /** Runs the whole procedure. The restart lock has been released when this method returns. */
-    protected abstract OperationResult run() throws InterruptedException;
+    public abstract OperationResult run() throws InterruptedException;
 
     /** Evaluates the gates of the operation without changing anything. */
-    protected OperationResult dryRun() {
+    public OperationResult dryRun() {
         enterDryRun();
         return dryRunResult(checkGates(GateStage.withoutLock(run)));
     }
@@ -51,7 +53,7 @@ public abstract class Operation {
      *
      * @return false if the operation is not waiting for an acknowledgment
      */
-    protected boolean acknowledge() {
+    public boolean acknowledge() {
         return false;
     }
 

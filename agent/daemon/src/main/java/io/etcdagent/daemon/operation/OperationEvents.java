@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.gates.Gate;
-import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.operation.member.MemberStart;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
@@ -32,7 +34,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     private static final Logger auditLog = LoggerFactory.getLogger("audit");
 
     /** How many events are retained and replayed to new subscribers. */
-    static final int MAX_EVENTS = 200;
+    public static final int MAX_EVENTS = 200;
 
     private static final Duration WAITING_REPORT_INTERVAL = Duration.ofSeconds(2);
 
@@ -61,7 +63,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
      *
      * @param heartbeat the heartbeat of the thread that runs the operation
      */
-    OperationEvents(OperationCheckpoint checkpoint, String memberName, Heartbeat heartbeat, Time time) {
+    public OperationEvents(OperationCheckpoint checkpoint, String memberName, Heartbeat heartbeat, Time time) {
         this.time = time;
         this.heartbeat = heartbeat;
         this.startNanos = time.nanos();
@@ -89,7 +91,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     }
 
     /** Continues the event sequence that a previous agent process saved. */
-    OperationEvents(List<OperationEvent> savedEvents, Heartbeat heartbeat, Time time) {
+    public OperationEvents(List<OperationEvent> savedEvents, Heartbeat heartbeat, Time time) {
         this.time = time;
         this.heartbeat = heartbeat;
         this.startNanos = time.nanos();
@@ -109,7 +111,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         return view;
     }
 
-    boolean isRunning() {
+    public boolean isRunning() {
         return view().state() == OperationState.RUNNING;
     }
 
@@ -187,7 +189,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         }
     }
 
-    synchronized void complete(OperationResult result) {
+    public synchronized void complete(OperationResult result) {
 
         update(view.phase(), result);
     }

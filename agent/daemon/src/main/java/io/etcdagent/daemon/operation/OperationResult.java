@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * The outcome of an operation.
  *
  * @param gates the gates that failed, or all gates after a dry run
- * @param unfinished whether {@link CrashRecovery} has work remaining: a member that is not healthy, or a disruption
+ * @param unfinished whether {@code CrashRecovery} has work remaining: a member that is not healthy, or a disruption
  *     record or checkpoint that could not be cleared
  * @param space the size of the database files before and after a successful defragmentation
  * @param skipped whether the operation had nothing to do
@@ -38,7 +38,7 @@ public record OperationResult(
         return new OperationResult(state, notice, List.of(), false, null, false);
     }
 
-    /** Returns a failure that leaves work for {@link CrashRecovery}. */
+    /** Returns a failure that leaves work for {@code CrashRecovery}. */
     public static OperationResult unfinished(Notice notice) {
         return new OperationResult(OperationState.FAILED, notice, List.of(), true, null, false);
     }
@@ -50,7 +50,7 @@ public record OperationResult(
     }
 
     /** Returns the summary for an operation that had no effect, such as "Restart refused. Nothing was stopped." */
-    static String abortSummary(OperationKind kind, OperationState state) {
+    public static String abortSummary(OperationKind kind, OperationState state) {
         return kind.displayName() + " " + state.wireName() + ". " + kind.noChangeMessage();
     }
 
@@ -83,7 +83,7 @@ public record OperationResult(
         return new OperationResult(state, notice, gates, unfinished, newSpace, skipped);
     }
 
-    /** Returns a copy that leaves work for {@link CrashRecovery}, as described by the detail. */
+    /** Returns a copy that leaves work for {@code CrashRecovery}, as described by the detail. */
     public OperationResult withPendingCleanup(String detail) {
         return new OperationResult(state, notice.withDetail(detail), gates, true, space, skipped);
     }

@@ -2,20 +2,27 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.ClusterId;
-import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.operation.member.RescueTimerRenewal;
+import io.etcdagent.daemon.operation.member.UnsafeStartException;
+import io.etcdagent.daemon.operation.state.JoinPlan;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationOutcome;
+import io.etcdagent.daemon.operation.state.OperationStore;
+import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -39,7 +46,7 @@ import org.slf4j.LoggerFactory;
  * The state of one running operation. Progress is recorded in three places: the checkpoint on the local disk, the
  * disruption record in etcd (if there is one), and the events for subscribers.
  *
- * <p>Confined to the worker thread of {@link Operations}, except for {@link #cancel}.
+ * <p>Confined to the worker thread of {@code Operations}, except for {@link #cancel}.
  */
 public final class OperationRun {
 
@@ -95,7 +102,7 @@ public final class OperationRun {
      * @param checkpoint the checkpoint of a new operation, or of a committed membership change that is being resumed
      * @param gateTimeout how long to wait for failing gates before the operation is refused
      */
-    OperationRun(
+    public OperationRun(
             OperationCheckpoint checkpoint,
             OperationRequest request,
             Duration gateTimeout,
@@ -191,7 +198,7 @@ public final class OperationRun {
      *
      * @return false if the operation is already committed
      */
-    boolean cancel() {
+    public boolean cancel() {
         boolean canceled = stage.compareAndSet(Stage.CANCELABLE, Stage.CANCELED) || isCanceled();
         if (canceled) {
             cancelSignal.raise();
@@ -339,12 +346,12 @@ public final class OperationRun {
     }
 
     /** Records the members and the commit index that the verification expects. They are saved with the next phase. */
-    void recordBaseline(ClusterView cluster) {
+    public void recordBaseline(ClusterView cluster) {
         checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withCluster(cluster));
     }
 
     /** Like {@link #recordBaseline}, for a start. The preceding stop may have recorded a higher commit index. */
-    void inheritBaseline(ClusterView cluster) {
+    public void inheritBaseline(ClusterView cluster) {
         try {
             OperationCheckpoint stop = store.read().orElse(null);
             if (stop != null && stop.isRunning() && stop.clusterId().equals(checkpoint.clusterId())) {
@@ -366,7 +373,7 @@ public final class OperationRun {
                 .withGates(List.of(cause.gate()));
     }
 
-    static Notice holdDownNotice(String memberLabel, List<String> causes, Spelling spelling) {
+    public static Notice holdDownNotice(String memberLabel, List<String> causes, Spelling spelling) {
         return Notice.of(memberLabel + " was left stopped because it is unsafe to start.")
                 .withDetails(causes)
                 .withDetail("No other member can be stopped until this one is started.")
@@ -413,7 +420,7 @@ public final class OperationRun {
      * Returns whether an earlier operation holds the disruption record for a stop of the local member. A reboot lock
      * record that has no checkpoint is ignored, because crash recovery would remove it.
      */
-    boolean isRecordHeldForStop() throws CoordinationException, OperationStoreException {
+    public boolean isRecordHeldForStop() throws CoordinationException, OperationStoreException {
         Disruption held =
                 disruptionRecord.read().map(StoredDisruption::disruption).orElse(null);
         if (held == null || !node.owns(held) || held.phase() != Phase.STOPPED) {
@@ -497,7 +504,7 @@ public final class OperationRun {
     // Completion
 
     /**
-     * Undoes an aborted operation, and defers any steps that fail to {@link CrashRecovery}. Must be called before
+     * Undoes an aborted operation, and defers any steps that fail to {@code CrashRecovery}. Must be called before
      * {@link SafeStop#releaseLock}, or the next lock holder would find a stale disruption record.
      */
     public OperationResult undo(OperationAbortedException abort) {
@@ -534,7 +541,7 @@ public final class OperationRun {
 
     /**
      * Cleans up and completes the operation. If the cleanup fails, the checkpoint remains in the running state and
-     * {@link CrashRecovery} retries.
+     * {@code CrashRecovery} retries.
      *
      * @param result the result if the cleanup succeeds
      */

@@ -4,6 +4,8 @@ import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
 
 /**
  * What all operations work with.

@@ -37,7 +37,7 @@ public sealed interface PendingWork {
      * response usually arrives within a second. Only membership changes for this member are accepted.
      */
     record MemberUnknown(Notice notice) implements PendingWork {
-        MemberUnknown() {
+        public MemberUnknown() {
             this(Notice.of("The local etcd has not responded yet, so its member ID is unknown."));
         }
     }
@@ -50,11 +50,11 @@ public sealed interface PendingWork {
      */
     record Cleanup(Notice notice, boolean done) implements PendingWork {
 
-        Cleanup(Notice notice) {
+        public Cleanup(Notice notice) {
             this(notice, false);
         }
 
-        Cleanup(String summary) {
+        public Cleanup(String summary) {
             this(Notice.of(summary));
         }
     }

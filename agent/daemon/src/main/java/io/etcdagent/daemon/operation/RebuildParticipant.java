@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
-import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import java.io.IOException;
 import java.util.Optional;
@@ -55,7 +55,7 @@ public final class RebuildParticipant {
     }
 
     /** Durably prevents etcd from starting, until this host is released or gets new data. */
-    void blockStart(String source) throws IOException {
+    public void blockStart(String source) throws IOException {
         data.orElseThrow(() -> new IOException("cannot determine etcd's data directory"))
                 .blockStartForRebuild(source);
     }

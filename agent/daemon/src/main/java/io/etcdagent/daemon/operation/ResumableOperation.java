@@ -4,6 +4,9 @@ import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.operation.member.UnsafeStartException;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -24,14 +27,14 @@ public abstract class ResumableOperation extends Operation {
     }
 
     /** Returns the condition that blocks a committed operation, or empty if it can be resumed now. */
-    protected abstract Optional<PendingWork> findResumeBlocker();
+    public abstract Optional<PendingWork> findResumeBlocker();
 
     /**
      * Cleans up after an operation that ended without changing anything. Does not wait for the member to be healthy.
      *
      * @throws CoordinationException if the disruption record cannot be read or removed
      */
-    protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
+    public void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
         OperationCheckpoint checkpoint = run.checkpoint();
         if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
             run.timerRenewal().disarm();

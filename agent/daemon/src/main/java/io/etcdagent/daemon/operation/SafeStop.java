@@ -5,17 +5,21 @@ import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.KeyValue;
-import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.ContentionException;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.LeadershipTransfer;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -42,7 +46,7 @@ public final class SafeStop {
     private static final Logger log = LoggerFactory.getLogger(SafeStop.class);
 
     /** The maximum time between arming the rescue timer and stopping etcd in a restart. */
-    static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
+    public static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
 
     /** How long the final gate check is valid. The check can expire if the host is suspended. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
@@ -88,7 +92,7 @@ public final class SafeStop {
     }
 
     /** Runs all steps from {@link #acquireLock} to {@link #writeRecord}. */
-    void prepare() throws OperationAbortedException, InterruptedException {
+    public void prepare() throws OperationAbortedException, InterruptedException {
         acquireLock();
         awaitGates();
         transferLeadership();
@@ -289,7 +293,7 @@ public final class SafeStop {
     /**
      * Disarms a rescue timer that a previous operation may have left armed, so that it cannot start the stopped member.
      */
-    void disarmRescueTimer() throws OperationAbortedException {
+    public void disarmRescueTimer() throws OperationAbortedException {
         run.enterPhase(Phase.RESCUE_TIMER, "disarming the rescue timer so that etcd stays stopped");
         try {
             rescueTimer().disarm();

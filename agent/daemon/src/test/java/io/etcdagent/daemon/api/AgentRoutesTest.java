@@ -13,7 +13,7 @@ import io.etcdagent.daemon.api.http.UnixListenerFixture;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
-import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
-import static io.etcdagent.daemon.operation.EngineFixture.request;
+import static io.etcdagent.daemon.operation.engine.EngineFixture.newCheckpoint;
+import static io.etcdagent.daemon.operation.engine.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -12,7 +12,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
+import io.etcdagent.daemon.operation.engine.EngineFixture;
+import io.etcdagent.daemon.operation.engine.EngineFixture.InMemoryOperationStore;
+import io.etcdagent.daemon.operation.engine.RecordingUnit;
+import io.etcdagent.daemon.operation.engine.TestEngine;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.OperationKind;

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import java.time.Duration;

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.etcd.client.ClientTls;
-import io.etcdagent.daemon.etcd.client.Credentials;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.EtcdLogin;
-import io.etcdagent.daemon.etcd.client.GrpcConnections;
-import io.etcdagent.daemon.etcd.client.PortState;
-import io.etcdagent.daemon.etcd.client.TlsFiles;
+import io.etcdagent.daemon.etcd.grpc.Credentials;
+import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
+import io.etcdagent.daemon.etcd.grpc.GrpcConnections;
+import io.etcdagent.daemon.etcd.net.PortState;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;

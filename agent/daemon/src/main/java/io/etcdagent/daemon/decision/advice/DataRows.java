@@ -5,7 +5,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Place;

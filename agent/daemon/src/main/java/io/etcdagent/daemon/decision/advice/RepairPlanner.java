@@ -4,7 +4,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.gates.GatePreview;
-import io.etcdagent.daemon.etcd.client.Alarm;
+import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;

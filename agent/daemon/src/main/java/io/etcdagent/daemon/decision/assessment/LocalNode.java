@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.decision.assessment;
 
-import io.etcdagent.daemon.etcd.client.ClusterId;
-import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 
 /** The identity of this node: its cluster, its member and its host. */
 public record LocalNode(ClusterId cluster, MemberId member, String memberName, String host) {

@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.decision.assessment;
 
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import io.etcdagent.daemon.observation.cluster.ClusterProbe.Bootstrap;
-import io.etcdagent.daemon.observation.cluster.ClusterProbe.StoredCluster;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.probe.ClusterProbe.Bootstrap;
+import io.etcdagent.daemon.observation.probe.ClusterProbe.StoredCluster;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.StoredMember;

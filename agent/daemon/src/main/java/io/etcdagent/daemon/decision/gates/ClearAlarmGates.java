@@ -7,8 +7,8 @@ import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
-import io.etcdagent.daemon.etcd.client.Alarm;
-import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.decision.gates;
 
-import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
-import io.etcdagent.daemon.etcd.client.CertificateFile;
-import io.etcdagent.daemon.etcd.client.CertificateInfo;
-import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.host.certificates.AgentPem;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.protocol.tls.KeyManagers;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
-import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.settings.ConfigFile;
 import io.etcdagent.daemon.etcd.settings.EtcdCommand;
 import io.etcdagent.daemon.etcd.settings.EtcdOutput;

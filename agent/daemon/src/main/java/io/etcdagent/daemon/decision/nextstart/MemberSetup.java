@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.decision.nextstart;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.host.files.Sha256;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.StateFile;

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.decision.steps;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;

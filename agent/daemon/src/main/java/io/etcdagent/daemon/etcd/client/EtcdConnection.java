@@ -1,6 +1,15 @@
 package io.etcdagent.daemon.etcd.client;
 
 import com.google.protobuf.ByteString;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.etcd.model.KvHash;
+import io.etcdagent.daemon.etcd.model.LeaseId;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;

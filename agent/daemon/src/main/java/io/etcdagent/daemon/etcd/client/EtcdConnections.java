@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.etcd.client;
 
+import io.etcdagent.daemon.etcd.net.PortState;
 import java.net.URI;
 import java.time.Duration;
 

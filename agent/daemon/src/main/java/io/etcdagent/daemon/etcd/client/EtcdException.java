@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.etcd.client;
 
+import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.grpc.StatusRuntimeException;
 import java.util.Objects;
 import java.util.Optional;
@@ -54,7 +55,7 @@ public final class EtcdException extends Exception {
     }
 
     /** Returns a {@link Kind#PERMISSION_DENIED} error whose message ends with the remedy. */
-    static EtcdException permissionDenied(String message, String remedy, @Nullable Throwable cause) {
+    public static EtcdException permissionDenied(String message, String remedy, @Nullable Throwable cause) {
         return new EtcdException(Kind.PERMISSION_DENIED, message + ". " + remedy, cause, 0, remedy);
     }
 

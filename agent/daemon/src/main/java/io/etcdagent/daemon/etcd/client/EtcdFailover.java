@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.etcd.client;
 
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.host.time.Deadline;
 import java.time.Duration;
 import java.util.List;

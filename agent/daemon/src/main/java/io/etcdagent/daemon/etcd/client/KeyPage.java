@@ -3,6 +3,8 @@ package io.etcdagent.daemon.etcd.client;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.api.RangeResponse;
 import io.etcd.jetcd.options.OptionsUtil;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import java.io.IOException;
 
 /** One page of a range response, sorted by key. */
@@ -12,7 +14,7 @@ public final class KeyPage {
     private final int length;
 
     /** Parses a serialized {@code RangeResponse} and takes ownership of the array. */
-    KeyPage(byte[] bytes) throws IOException {
+    public KeyPage(byte[] bytes) throws IOException {
         response = RangeResponse.parseFrom(RawMarshaller.zeroCopyInput(bytes));
         length = bytes.length;
     }

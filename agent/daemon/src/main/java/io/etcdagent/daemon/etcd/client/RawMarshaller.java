@@ -11,15 +11,15 @@ import java.io.InputStream;
  * Hands a response to a custom parser as a single byte array. The generated parsers would copy a large response or
  * expand it into objects many times its size.
  */
-record RawMarshaller<T>(Parser<T> parser) implements MethodDescriptor.Marshaller<T> {
+public record RawMarshaller<T>(Parser<T> parser) implements MethodDescriptor.Marshaller<T> {
 
     /** Parses a response and may retain the array. Throws {@link IOException} if the response is malformed. */
-    interface Parser<T> {
+    public interface Parser<T> {
         T parse(byte[] response) throws IOException;
     }
 
     /** Returns a copy of a generated method descriptor that parses responses with {@code parser}. */
-    static <Q, T> MethodDescriptor<Q, T> method(MethodDescriptor<Q, ?> stub, Parser<T> parser) {
+    public static <Q, T> MethodDescriptor<Q, T> method(MethodDescriptor<Q, ?> stub, Parser<T> parser) {
         return stub.toBuilder(stub.getRequestMarshaller(), new RawMarshaller<>(parser))
                 .build();
     }

@@ -6,6 +6,7 @@ import io.etcd.jetcd.api.DeleteRangeRequest;
 import io.etcd.jetcd.api.PutRequest;
 import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
+import io.etcdagent.daemon.etcd.model.LeaseId;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -67,7 +68,7 @@ public record Transaction(List<Comparison> comparisons, List<Write> writes) {
                 comparisons, Stream.concat(writes.stream(), Stream.of(write)).toList());
     }
 
-    TxnRequest toRequest() {
+    public TxnRequest toRequest() {
         return TxnRequest.newBuilder()
                 .addAllCompare(comparisons.stream().map(Transaction::toCompare).toList())
                 .addAllSuccess(writes.stream().map(Transaction::toRequestOp).toList())

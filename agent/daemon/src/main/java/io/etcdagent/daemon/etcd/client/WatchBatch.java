@@ -23,7 +23,7 @@ public final class WatchBatch {
     private KeyEntry entry = KeyEntry.of(KeyValue.getDefaultInstance());
 
     /** Parses a serialized {@code WatchResponse} and takes ownership of the array. */
-    WatchBatch(byte[] response) throws IOException {
+    public WatchBatch(byte[] response) throws IOException {
         input = RawMarshaller.zeroCopyInput(response);
         CodedInputStream fields = CodedInputStream.newInstance(response);
         UnknownFieldSet.Builder otherFields = UnknownFieldSet.newBuilder();
@@ -70,12 +70,12 @@ public final class WatchBatch {
         return entry;
     }
 
-    boolean hasChanges() {
+    public boolean hasChanges() {
         return hasChanges;
     }
 
     /** Returns the response without its events. */
-    WatchResponse metadata() {
+    public WatchResponse metadata() {
         return metadata;
     }
 }

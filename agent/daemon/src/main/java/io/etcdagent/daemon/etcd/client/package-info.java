@@ -1,4 +1,7 @@
-/** The agent's etcd client: membership, status, keys and leases. Every call has a timeout, and IDs are unsigned. */
+/**
+ * The interfaces through which the agent calls etcd, with their transactions, pages and errors. {@code etcd.grpc} and
+ * the simulation implement them.
+ */
 @NullMarked
 package io.etcdagent.daemon.etcd.client;
 

@@ -3,10 +3,10 @@ package io.etcdagent.daemon.etcd.coordination;
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.KeyValue;
-import io.etcdagent.daemon.etcd.client.LeaseId;
-import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.etcd.model.LeaseId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.DedupLogger;
 import io.etcdagent.daemon.host.time.Loop;

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.etcd.coordination;
 
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
-import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
+import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Etcdctl;
 import io.etcdagent.protocol.Action.Show;

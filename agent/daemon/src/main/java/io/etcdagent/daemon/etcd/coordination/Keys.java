@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.etcd.coordination;
 
-import io.etcdagent.daemon.etcd.client.LeaseId;
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.LeaseId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 
 /**
  * The layout of the agents' keys in etcd.

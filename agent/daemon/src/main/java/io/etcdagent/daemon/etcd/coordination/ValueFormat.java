@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.etcd.coordination;
 
-import io.etcdagent.daemon.etcd.client.KeyValue;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
+import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import java.util.Optional;
 

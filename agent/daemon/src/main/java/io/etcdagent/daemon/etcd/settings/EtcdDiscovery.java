@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.etcd.settings;
 
-import io.etcdagent.daemon.etcd.client.CertificateFile;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.SettingsFiles.Gap;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.etcd.settings;
 
-import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;

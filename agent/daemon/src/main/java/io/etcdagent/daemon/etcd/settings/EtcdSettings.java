@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.etcd.settings;
 
-import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.nio.file.Path;

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.etcd.settings;
 
-import io.etcdagent.daemon.etcd.client.CertificateFile;
-import io.etcdagent.daemon.etcd.client.CertificateInfo;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.TlsFiles;
-import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.daemon.etcd.tls.CertificateInfo;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.etcd.settings;
 
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import java.net.URI;
 import java.util.Collections;
 import java.util.List;

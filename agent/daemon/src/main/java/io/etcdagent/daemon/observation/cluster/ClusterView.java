@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import io.etcdagent.daemon.etcd.client.Alarm;
-import io.etcdagent.daemon.etcd.client.ClusterId;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.client.TlsFailure;
-import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FailureTolerance;
@@ -208,7 +208,7 @@ public record ClusterView(
             return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
         }
 
-        MemberObservation withReadFailure(String reason) {
+        public MemberObservation withReadFailure(String reason) {
             return new MemberObservation(
                     member, endpoint, status, Optional.of(reason), statusFailure, liveness, tlsFailure, rejectsAgent);
         }
@@ -536,7 +536,7 @@ public record ClusterView(
         return listAge.minus(listAgeAtStart);
     }
 
-    boolean isFullyHealthy() {
+    public boolean isFullyHealthy() {
         return members.isPresent()
                 && !isListUnconfirmed()
                 && localId.isPresent()
@@ -567,7 +567,7 @@ public record ClusterView(
                 .toList();
     }
 
-    boolean isLocal(Member member) {
+    public boolean isLocal(Member member) {
         return member.id().equals(localId.orElse(null));
     }
 
@@ -715,7 +715,7 @@ public record ClusterView(
         return unavailableReason(member, member.label());
     }
 
-    Optional<String> unavailableReason(Member member, String label) {
+    public Optional<String> unavailableReason(Member member, String label) {
         if (!member.isStarted()) {
             return Optional.of(label + " was added"
                     + member.peerUrls().stream()

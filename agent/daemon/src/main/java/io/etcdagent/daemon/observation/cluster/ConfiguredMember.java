@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.client.UrlHost;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
@@ -119,12 +119,12 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     }
 
     /** Returns whether the settings name a member, but no entry has its peer URL. */
-    boolean hasUnlistedPeerUrl(MemberList memberList) {
+    public boolean hasUnlistedPeerUrl(MemberList memberList) {
         return !name.equals(DEFAULT_NAME) && memberList.members().stream().noneMatch(this::sharesPeerUrl);
     }
 
     /** Returns whether no entry has this member's peer URL or its name. A member that has moved keeps its name. */
-    boolean isStrangerTo(MemberList memberList) {
+    public boolean isStrangerTo(MemberList memberList) {
         return hasUnlistedPeerUrl(memberList) && memberList.findByNameOrId(name).isEmpty();
     }
 

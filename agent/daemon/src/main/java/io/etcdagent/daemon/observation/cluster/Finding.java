@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.RepairAction;
@@ -94,9 +94,9 @@ public record Finding(
     }
 
     /** What a finding states. It is equal for the findings of several agents about the same thing. */
-    record Fact(Symptom symptom, DiagnosisId id, MemberId member, Set<MemberId> peers, long number) {}
+    public record Fact(Symptom symptom, DiagnosisId id, MemberId member, Set<MemberId> peers, long number) {}
 
-    Fact fact() {
+    public Fact fact() {
         MemberId subject = symptom.isIndependentOfObserver() ? MemberId.NONE : member;
         return new Fact(symptom, id(), subject, Set.copyOf(peers), detail.number());
     }
@@ -112,7 +112,7 @@ public record Finding(
     }
 
     /** Combines one host's findings about its connections to several peers, and keeps the largest number. */
-    static List<Finding> merge(Stream<Finding> findings) {
+    public static List<Finding> merge(Stream<Finding> findings) {
         Map<List<Object>, Finding> merged = new LinkedHashMap<>();
         findings.forEach(finding -> merged.merge(
                 List.of(finding.symptom, finding.isAboutClientPort()),

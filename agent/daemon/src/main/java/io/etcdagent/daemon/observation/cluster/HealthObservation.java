@@ -16,7 +16,7 @@ public record HealthObservation(
         ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
 
     /** Returns an empty observation that reports the given reason. */
-    static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {
+    public static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {
         return new HealthObservation(
                 ClusterView.builder()
                         .alarmsFailure(Optional.of(reason))

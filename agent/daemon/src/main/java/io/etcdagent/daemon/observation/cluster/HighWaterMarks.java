@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.observation.cluster;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.nio.file.Path;
 import java.time.Instant;

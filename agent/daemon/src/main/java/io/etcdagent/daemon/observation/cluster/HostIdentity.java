@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberList;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -110,7 +110,7 @@ public record HostIdentity(
         return original.map(HostIdentity::describeCopyOf);
     }
 
-    static String describeCopyOf(Member original) {
+    public static String describeCopyOf(Member original) {
         return "This host is not a member: it is a copy of " + original.label() + ", which belongs to another host.";
     }
 

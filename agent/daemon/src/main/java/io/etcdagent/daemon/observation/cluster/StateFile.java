@@ -30,7 +30,7 @@ public final class StateFile<T extends Record> {
         this.type = type;
     }
 
-    Path path() {
+    public Path path() {
         return file.path();
     }
 

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.WireEnum;
 
@@ -201,7 +201,7 @@ public enum Symptom implements WireEnum {
     }
 
     /** Returns whether the host that has it reports it as a health check. */
-    boolean isCheck() {
+    public boolean isCheck() {
         return switch (this) {
             case MEMORY, OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY -> true;
             default -> false;

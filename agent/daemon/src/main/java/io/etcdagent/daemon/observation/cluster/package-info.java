@@ -1,7 +1,6 @@
 /**
- * Observes the cluster's members and the local unit, and derives findings and health verdicts. Each check of the {@link
- * HealthMonitor} produces a {@link ClusterView}, which the {@link HealthReporter} and the gates evaluate independently
- * of each other.
+ * What is known about the cluster at one moment, around {@code ClusterView}, and the answers that follow from it. The
+ * measuring is in the packages beside this one.
  */
 @NullMarked
 package io.etcdagent.daemon.observation.cluster;

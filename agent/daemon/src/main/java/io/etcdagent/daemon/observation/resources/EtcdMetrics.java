@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.observation.resources;
 
-import io.etcdagent.daemon.etcd.client.EtcdHttp;
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import java.io.IOException;
 import java.net.URI;
@@ -63,7 +63,7 @@ public record EtcdMetrics(
             Set.of(new RequestFailure("Range", "PermissionDenied"), new RequestFailure("Range", "OutOfRange"));
 
     /** Matches one line of a metric that this class reads, in the Prometheus text format. */
-    static final Pattern SAMPLE = Pattern.compile(
+    public static final Pattern SAMPLE = Pattern.compile(
             "(?:" + SNAPSHOT_SERIES + "|" + LOAD_SERIES + ") " + NUMBER + "|" + FAILED_REQUESTS.pattern() + " (?!0$)"
                     + NUMBER + "|etcd_(?:disk|server|debugging_mvcc)_\\w++(?:\\{le=\"" + NUMBER + "\"\\})? " + NUMBER);
 
@@ -159,7 +159,7 @@ public record EtcdMetrics(
      *
      * @throws IOException if the page is truncated or not from etcd
      */
-    static EtcdMetrics parse(List<String> lines, long timestampNanos, Predicate<MemberId> isServing)
+    public static EtcdMetrics parse(List<String> lines, long timestampNanos, Predicate<MemberId> isServing)
             throws IOException {
         Map<String, Double> samples = new LinkedHashMap<>();
         lines.stream().map(line -> line.split(" ", 2)).forEach(pair -> samples.put(pair[0], Double.valueOf(pair[1])));

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.observation.resources;
 
-import io.etcdagent.daemon.etcd.client.CertificateFile;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import java.io.IOException;
 import java.nio.file.FileStore;
 import java.nio.file.Files;

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.observation.resources;
 
-import io.etcdagent.daemon.etcd.client.CertificateFile;
-import io.etcdagent.daemon.etcd.client.EtcdHttp;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
-import io.etcdagent.daemon.etcd.client.TlsFiles;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.time.Deadline;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.observation.rollback;
 
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;

@@ -5,12 +5,12 @@ import io.etcdagent.daemon.decision.gates.DiskSpaceGate;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.Alarm;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
@@ -82,7 +82,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    public OperationResult run() throws InterruptedException {
         try {
             run.enterPhase(Phase.CHECK, "checking the gates");
             ClusterView initialCluster = requireGates();
@@ -106,7 +106,7 @@ public final class ClearAlarmOperation extends Operation {
 
     /** Checks the gates and reports the plan. */
     @Override
-    protected OperationResult dryRun() {
+    public OperationResult dryRun() {
         enterDryRun();
         try {
             reportPlan(requireGates());

@@ -7,8 +7,8 @@ import io.etcdagent.daemon.decision.gates.SnapshotGate;
 import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -61,7 +61,7 @@ public final class DefragmentOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    public OperationResult run() throws InterruptedException {
         if (localEtcd.latestView().localMember().filter(Member::learner).isPresent()) {
             return OperationResult.refused(run.request().kind(), List.of())
                     .withDetail(run.node().label() + " is a learner, which etcd does not defragment.");

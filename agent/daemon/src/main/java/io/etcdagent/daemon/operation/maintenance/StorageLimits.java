@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.maintenance;
 
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import java.net.URI;
 import java.util.Optional;
 import java.util.OptionalLong;

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -62,7 +62,7 @@ public final class LeaveOperation extends MembershipOperation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    public OperationResult run() throws InterruptedException {
         try {
             Optional<ClusterView> remainingCluster =
                     run.checkpoint().isCommittedMembershipChange() ? resume() : checkAndRemove();

@@ -3,9 +3,9 @@ package io.etcdagent.daemon.operation.membership;
 import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.MemberRemoval;
@@ -71,7 +71,7 @@ abstract class MembershipOperation extends ResumableOperation {
     abstract List<String> describePlan(ClusterView cluster);
 
     @Override
-    protected OperationResult dryRun() {
+    public OperationResult dryRun() {
         enterDryRun();
         GateStage stage = GateStage.withoutLock(run);
         GateInput input = collect(stage);
@@ -131,7 +131,7 @@ abstract class MembershipOperation extends ResumableOperation {
 
     /** Waits for a quorum, because only the member list shows whether the change took effect. */
     @Override
-    protected Optional<PendingWork> findResumeBlocker() {
+    public Optional<PendingWork> findResumeBlocker() {
         ClusterView cluster = observer.observeCluster();
         if (cluster.members().isPresent() && !cluster.isListUnconfirmed()) {
             return Optional.empty();

@@ -5,17 +5,17 @@ import io.etcdagent.daemon.decision.gates.GateInput;
 import io.etcdagent.daemon.decision.gates.RemovalGates;
 import io.etcdagent.daemon.decision.gates.RemovalGates.RemovalContext;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.GateId;
@@ -46,7 +46,7 @@ public final class RemoveOperation extends MembershipOperation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    public OperationResult run() throws InterruptedException {
         try {
             ReplacementPlan plan = run.checkpoint().replacement();
             if (plan != null) {

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.FileSize;
 import java.util.Optional;

@@ -29,7 +29,7 @@ public final class FutureJoinCheck extends Operation {
     }
 
     @Override
-    protected OperationResult run() {
+    public OperationResult run() {
         return dryRun();
     }
 

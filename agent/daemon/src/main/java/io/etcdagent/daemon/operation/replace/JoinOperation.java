@@ -3,34 +3,34 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
-import io.etcdagent.daemon.observation.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.observation.probe.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.operation.GateStage;
-import io.etcdagent.daemon.operation.JoinPlan;
-import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
-import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
-import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.operation.UnsafeStartException;
+import io.etcdagent.daemon.operation.member.UnsafeStartException;
 import io.etcdagent.daemon.operation.replace.JoinGateCheck.Evaluation;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
+import io.etcdagent.daemon.operation.state.JoinPlan;
+import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationStoreException;
+import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.GateId;
@@ -85,7 +85,7 @@ public final class JoinOperation extends MemberReplacement {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    public OperationResult run() throws InterruptedException {
         if (run.checkpoint().isCommittedMembershipChange()) {
             run.events().setTargetCluster(run.node().cluster());
             return super.run();
@@ -388,7 +388,7 @@ public final class JoinOperation extends MemberReplacement {
     // ---- switching clusters ----
 
     @Override
-    protected Optional<PendingWork> findResumeBlocker() {
+    public Optional<PendingWork> findResumeBlocker() {
         switchToTarget();
         ClusterView cluster = observer.observeCluster();
         // The quorum of a replaced cluster does not return, so the join is resumed in order to fail.
@@ -420,7 +420,7 @@ public final class JoinOperation extends MemberReplacement {
     }
 
     @Override
-    protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
+    public void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
         if (run.checkpoint().phase() != Phase.QUEUE && run.checkpoint().phase() != Phase.CHECK) {
             switchToTarget();
             removeRecord();
@@ -465,7 +465,7 @@ public final class JoinOperation extends MemberReplacement {
 
     /** Lists the cluster's members, checks the gates and reports the planned steps. */
     @Override
-    protected OperationResult dryRun() {
+    public OperationResult dryRun() {
         enterDryRun();
         Evaluation evaluation = gateCheck.evaluate(GateStage.withoutLock(run));
         evaluation.cluster().ifPresent(this::reportCluster);

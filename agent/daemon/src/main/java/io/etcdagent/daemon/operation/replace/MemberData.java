@@ -7,7 +7,7 @@ import io.etcdagent.daemon.etcd.keyspace.SnapshotFile;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.transfer.TransferProgress;

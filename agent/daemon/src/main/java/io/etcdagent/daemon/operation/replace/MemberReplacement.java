@@ -2,11 +2,11 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -16,15 +16,15 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.operation.MemberStart;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.OperationStoreException;
-import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.ResumableOperation;
+import io.etcdagent.daemon.operation.member.MemberStart;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
+import io.etcdagent.daemon.operation.state.OperationStoreException;
+import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateView;
@@ -180,7 +180,7 @@ abstract class MemberReplacement extends ResumableOperation {
     // ---- the procedure ----
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    public OperationResult run() throws InterruptedException {
         if (run.checkpoint().isCommittedMembershipChange()) {
             return resume();
         }
@@ -371,7 +371,7 @@ abstract class MemberReplacement extends ResumableOperation {
 
     /** Acknowledges a reported data mismatch. Returns false if there is none. May be called from any thread. */
     @Override
-    protected boolean acknowledge() {
+    public boolean acknowledge() {
         if (!awaitingAcknowledgment) {
             return false;
         }

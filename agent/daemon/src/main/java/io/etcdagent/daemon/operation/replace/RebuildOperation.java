@@ -8,27 +8,26 @@ import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RestoreGates;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.Alarm;
-import io.etcdagent.daemon.etcd.client.ClusterId;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.ResumableOperation;
@@ -36,6 +35,7 @@ import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildEvidence;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
+import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -108,7 +108,7 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    public OperationResult run() throws InterruptedException {
         boolean resumed = run.checkpoint().isCommittedMembershipChange();
         try {
             if (run.request().step() == RebuildStep.PREPARE) {
@@ -135,7 +135,7 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     @Override
-    protected Optional<PendingWork> findResumeBlocker() {
+    public Optional<PendingWork> findResumeBlocker() {
         // A rebuild that has lost its data is resumed in order to fail.
         if (!run.checkpoint().hasReachedStart() || hasLostData()) {
             return Optional.empty();
@@ -153,7 +153,7 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     @Override
-    protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
+    public void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
         restoredData.deleteStaged();
         super.cleanUp();
     }
@@ -595,7 +595,7 @@ public final class RebuildOperation extends ResumableOperation {
 
     /** Checks the gates and reports the state of each member and the planned steps. */
     @Override
-    protected OperationResult dryRun() {
+    public OperationResult dryRun() {
         try {
             return reportPlan();
         } catch (InterruptedException e) {

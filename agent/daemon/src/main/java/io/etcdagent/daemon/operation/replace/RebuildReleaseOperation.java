@@ -3,12 +3,12 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.Operation;
-import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.OperationStore;
-import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationStore;
+import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
@@ -33,7 +33,7 @@ public final class RebuildReleaseOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() {
+    public OperationResult run() {
         OperationStore store = services.coordination().store();
         try {
             if (store.mayHaveCommittedRebuild() || hasNewCluster()) {

@@ -8,10 +8,10 @@ import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RecoverGates.RecoverContext;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.Member;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotFile.VerifiedSnapshot;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -25,10 +25,10 @@ import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
-import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
+import io.etcdagent.daemon.operation.state.OperationStoreException;
+import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
@@ -113,7 +113,7 @@ public final class RecoverOperation extends MemberReplacement {
     }
 
     @Override
-    protected void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
+    public void cleanUp() throws CoordinationException, OperationStoreException, UnitException {
         memberData.removeStartInhibitor(run.id());
         super.cleanUp();
     }
@@ -379,7 +379,7 @@ public final class RecoverOperation extends MemberReplacement {
     }
 
     @Override
-    protected Optional<PendingWork> findResumeBlocker() {
+    public Optional<PendingWork> findResumeBlocker() {
         ClusterView cluster = observer.observeCluster();
         if (cluster.isListUnconfirmed() && !isSuperseded(cluster)) {
             memberData.completeInstallation(run.checkpoint());
@@ -421,7 +421,7 @@ public final class RecoverOperation extends MemberReplacement {
 
     /** Checks the gates and reports the planned steps. */
     @Override
-    protected OperationResult dryRun() {
+    public OperationResult dryRun() {
         OperationResult result = super.dryRun();
         observeContext().ifPresent(this::reportPlan);
         return result;

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.etcd.client.EtcdVersion;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberList;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
-import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;

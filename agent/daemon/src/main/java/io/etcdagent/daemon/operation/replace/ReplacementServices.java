@@ -2,12 +2,11 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.nextstart.Preflight;
-import io.etcdagent.daemon.etcd.client.Credentials;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.grpc.Credentials;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
-import io.etcdagent.daemon.operation.PeerCheck;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
 import java.util.Optional;

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.operation.rollout;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.observation.cluster.StateFile;
-import io.etcdagent.daemon.operation.OperationCheckpoint;
-import io.etcdagent.daemon.operation.OperationOutcome;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.protocol.RolloutState;
 import java.nio.file.Path;
 import java.time.Instant;

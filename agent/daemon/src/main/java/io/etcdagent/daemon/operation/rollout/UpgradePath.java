@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation.rollout;
 
-import io.etcdagent.daemon.etcd.client.EtcdVersion;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberStatus;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;

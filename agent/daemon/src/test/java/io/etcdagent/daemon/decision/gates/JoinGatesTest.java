@@ -12,7 +12,7 @@ import io.etcdagent.daemon.decision.gates.JoinGates.JoinContext;
 import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
-import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.Liveness;

@@ -5,9 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.gates.RestoreGates.AgentUser;
 import io.etcdagent.daemon.decision.gates.RestoreGates.HostProfile;
-import io.etcdagent.daemon.etcd.client.EtcdVersion;
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.SourceContents;
 import io.etcdagent.protocol.SourceContents.UserDigest;

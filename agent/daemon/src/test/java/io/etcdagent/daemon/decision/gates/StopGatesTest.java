@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.decision.gates;
 
-import static io.etcdagent.daemon.etcd.client.MemberId.NONE;
+import static io.etcdagent.daemon.etcd.model.MemberId.NONE;
 import static io.etcdagent.daemon.testing.ClusterFixture.COMMIT_INDEX;
 import static io.etcdagent.daemon.testing.ClusterFixture.configured;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
@@ -9,7 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
-import io.etcdagent.daemon.etcd.client.ClusterId;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.decision.nextstart;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.client.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.protocol.GateView;
 import java.nio.file.Path;

@@ -2,6 +2,8 @@ package io.etcdagent.daemon.etcd.client;
 
 import io.etcd.jetcd.api.RangeResponse;
 import io.etcd.jetcd.api.ResponseHeader;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 

@@ -8,7 +8,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** Records the callbacks of a watch. */
-final class RecordingWatchListener implements WatchListener {
+public final class RecordingWatchListener implements WatchListener {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
@@ -31,27 +31,27 @@ final class RecordingWatchListener implements WatchListener {
         errors.add(error);
     }
 
-    boolean hasStarted() {
+    public boolean hasStarted() {
         return starts.get() > 0;
     }
 
-    int changes() {
+    public int changes() {
         return changes.get();
     }
 
-    List<EtcdException> errors() {
+    public List<EtcdException> errors() {
         return List.copyOf(errors);
     }
 
-    void awaitStart() {
+    public void awaitStart() {
         Await.until("the watch is established", TIMEOUT, starts::get, count -> count == 1);
     }
 
-    void awaitChanges(int count) {
+    public void awaitChanges(int count) {
         Await.until(count + " changes are reported", TIMEOUT, changes::get, actual -> actual == count);
     }
 
-    EtcdException awaitError(Duration timeout) {
+    public EtcdException awaitError(Duration timeout) {
         return Await.until("the watch fails", timeout, this::errors, actual -> !actual.isEmpty())
                 .get(0);
     }

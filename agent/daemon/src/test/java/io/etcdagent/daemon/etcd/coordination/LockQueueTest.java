@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.client.KeyValue;
-import io.etcdagent.daemon.etcd.client.LeaseId;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.etcd.model.LeaseId;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;

@@ -11,13 +11,13 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
-import io.etcdagent.daemon.etcd.client.LeaseId;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.TooManyReadsException;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.etcd.keyspace.PagePlanner.PageSizes;
+import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;

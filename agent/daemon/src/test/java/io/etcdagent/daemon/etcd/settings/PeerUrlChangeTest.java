@@ -2,8 +2,8 @@ package io.etcdagent.daemon.etcd.settings;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.etcd.client.Member;
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.List;

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.observation.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.etcd.client.Member;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.testing.Observations;
 import java.net.URI;

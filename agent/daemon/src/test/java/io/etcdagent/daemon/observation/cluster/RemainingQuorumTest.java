@@ -3,7 +3,7 @@ package io.etcdagent.daemon.observation.cluster;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.etcd.client.TlsFailure;
+import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.FailureTolerance;

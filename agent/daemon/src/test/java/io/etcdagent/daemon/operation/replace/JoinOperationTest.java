@@ -3,8 +3,8 @@ package io.etcdagent.daemon.operation.replace;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;

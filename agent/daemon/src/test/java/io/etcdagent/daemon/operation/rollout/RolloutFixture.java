@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.rollout;
 
-import io.etcdagent.daemon.etcd.client.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView;

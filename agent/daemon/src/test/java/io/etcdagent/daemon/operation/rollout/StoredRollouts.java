@@ -2,10 +2,10 @@ package io.etcdagent.daemon.operation.rollout;
 
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
-import io.etcdagent.daemon.etcd.client.ClusterId;
-import io.etcdagent.daemon.etcd.client.KeyValue;
-import io.etcdagent.daemon.etcd.client.MemberList;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;

@@ -1,0 +1,222 @@
+package io.etcdagent.ctl.backup;
+
+import static io.etcdagent.ctl.terminal.Text.formatDuration;
+
+import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.core.RequestOptions;
+import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.ProgressLine;
+import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.BackupsView.BackupTask;
+import io.etcdagent.protocol.BackupsView.BackupView;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.client.AgentException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+
+@Command(
+        name = "backup",
+        synopsisSubcommandLabel = "[list|now|verify]",
+        description = {
+            "List, create or verify this node's backups",
+            "If ETCD_AGENT_BACKUP_INTERVAL is set, one node creates a backup per interval (see BACKUPS in"
+                    + " etcd-agent(8)). To restore a backup, use 'etcd-agentctl restore'."
+        },
+        footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
+public class BackupCommand implements Subcommand {
+
+    private static final long POLL_INTERVAL_MILLIS = 100;
+    private static final NextStep SAVE_SNAPSHOT =
+            NextStep.here("To save the member's data to a file instead", Call.of(Call.Kind.SNAPSHOT, "member.db"));
+    private static final NextStep CREATE_BACKUP = NextStep.here("To create a new backup", Call.of(Call.Kind.BACK_UP));
+
+    public static CommandLine commandLine() {
+        return new CommandLine(new BackupCommand())
+                .addSubcommand(new ListCommand())
+                .addSubcommand(new NowCommand())
+                .addSubcommand(new VerifyCommand());
+    }
+
+    @Override
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+        return ctl.hosts().size() > 1 ? listAll(ctl) : ctl.print(ctl.agent().backups(), BackupCommand::format);
+    }
+
+    /** Prints the backups of all hosts in one table, the latest first. A host that does not respond hides no other. */
+    private static ExitCode listAll(EtcdAgentCtl ctl) throws CommandException {
+        record Row(String host, BackupView backup) {}
+        List<Row> rows = new ArrayList<>();
+        List<String> warnings = new ArrayList<>();
+        ExitCode exitCode = ExitCode.OK;
+        for (AgentHost host : ctl.hosts()) {
+            try {
+                BackupsView view = host.client().backups();
+                view.backups().forEach(backup -> rows.add(new Row(host.name(), backup)));
+                if (ctl.isJson()) {
+                    ctl.terminal().print(ctl.toJsonLine(view));
+                } else if (view.error() != null) {
+                    warnings.add(host.name() + ": " + view.error());
+                }
+            } catch (AgentException e) {
+                warnings.add("The backups of " + host.name() + " are not listed. " + e.getMessage());
+                exitCode = ExitCode.FAILED;
+            }
+        }
+        rows.sort(Comparator.comparing((Row row) -> row.backup().startedAt()).reversed());
+        Table table = new Table("FILE", "HOST", "REVISION", "SIZE", "");
+        for (Row row : rows) {
+            BackupView backup = row.backup();
+            table.addRow(backup.file(), row.host(), backup.revision(), FileSize.format(backup.bytes()), remark(backup));
+        }
+        if (!ctl.isJson()) {
+            ctl.terminal().print(rows.isEmpty() ? List.of("No backups were found on these hosts.") : table.lines());
+        }
+        warnings.forEach(warning -> ctl.terminal().printError(Color.YELLOW.apply("Warning: ") + warning));
+        return exitCode;
+    }
+
+    private static String remark(BackupView backup) {
+        return backup.corrupt() ? "corrupt, do not restore" : "";
+    }
+
+    private static List<String> format(BackupsView view) {
+        List<String> lines = new ArrayList<>();
+        Long interval = view.intervalSeconds();
+        if (interval == null) {
+            lines.add("No backups are scheduled. To schedule them, set ETCD_AGENT_BACKUP_INTERVAL.");
+        } else {
+            lines.add(describeLatest(view.latest()));
+            lines.add("Backup interval: " + formatDuration(Duration.ofSeconds(interval)));
+        }
+        if (view.backups().isEmpty()) {
+            lines.add("No backups in " + view.directory() + " on this node.");
+        } else {
+            lines.add("Backups in " + view.directory() + " on this node:");
+            Table table = new Table("FILE", "STARTED", "REVISION", "SIZE", "");
+            for (BackupView backup : view.backups()) {
+                table.addRow(
+                        backup.file(),
+                        backup.startedAt(),
+                        backup.revision(),
+                        FileSize.format(backup.bytes()),
+                        remark(backup));
+            }
+            lines.addAll(table.lines());
+        }
+        String lastError = view.error();
+        if (lastError != null) {
+            lines.add(Color.YELLOW.apply("Warning: ") + lastError);
+        }
+        return lines;
+    }
+
+    private static String describeLatest(@Nullable LatestBackup latest) {
+        return latest == null
+                ? Color.YELLOW.apply("No backup of the cluster has been recorded.")
+                : "Latest backup of the cluster: " + latest.file() + " on " + latest.host() + ", "
+                        + formatDuration(Duration.ofSeconds(latest.ageSeconds())) + " old";
+    }
+
+    @Command(
+            name = "list",
+            description = "List the backups of this node, or of all in --host",
+            footer = "  etcd-agentctl backup list")
+    static final class ListCommand extends BackupCommand {}
+
+    @Command(
+            name = "now",
+            description = {
+                "Back up the local member now",
+                "Works without quorum. The agent verifies the backup and stores it in its backup directory. Ctrl-C"
+                        + " does not stop the backup."
+            },
+            footer = "  etcd-agentctl backup now")
+    static final class NowCommand implements Subcommand {
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            return runTask(ctl, new BackupRequest(false));
+        }
+    }
+
+    @Command(
+            name = "verify",
+            description = {
+                "Verify this node's backups, and rename corrupt ones",
+                "The exit status is 1 if a backup is corrupt. If that is the cluster's latest backup, the next"
+                        + " scheduled backup starts immediately. To verify the backups of another node, use --host."
+            },
+            footer = "  etcd-agentctl backup verify")
+    static final class VerifyCommand implements Subcommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            return runTask(ctl, new BackupRequest(true));
+        }
+    }
+
+    /** Starts a backup task and waits until it finishes, which can take minutes for a large database. */
+    private static ExitCode runTask(EtcdAgentCtl ctl, BackupRequest request)
+            throws AgentException, CommandException, InterruptedException {
+        BackupTask initialTask = requireTask(ctl.request(agent -> agent.startBackup(request)));
+        BackupTask task = initialTask;
+        try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
+            while (task.state() == OperationState.RUNNING) {
+                progress.update(task::message);
+                // Each request to a remote agent is a handshake or a login.
+                TimeUnit.MILLISECONDS.sleep(
+                        POLL_INTERVAL_MILLIS * (ctl.host().address().isPresent() ? 10 : 1));
+                task = requireTask(ctl.agent().backups());
+                if (!task.id().equals(initialTask.id())) {
+                    throw agentRestarted();
+                }
+            }
+        }
+        boolean succeeded = task.state() == OperationState.SUCCEEDED;
+        String outcome =
+                (request.verify() ? "Verification " : "Backup ") + task.state().wireName() + ".";
+        Notice notice = Notice.of(outcome)
+                .withDetail(task.message())
+                .withNext(succeeded ? List.of() : List.of(request.verify() ? CREATE_BACKUP : SAVE_SNAPSHOT));
+        ctl.print(task, result -> NoticeLayout.format(ctl.steps().apply(notice), succeeded ? Color.GREEN : Color.RED));
+        return succeeded ? ExitCode.OK : ExitCode.FAILED;
+    }
+
+    private static BackupTask requireTask(BackupsView view) throws CommandException {
+        BackupTask task = view.task();
+        if (task == null) {
+            throw agentRestarted();
+        }
+        return task;
+    }
+
+    private static CommandException agentRestarted() {
+        return new CommandException(
+                ExitCode.FAILED,
+                Notice.of("Result unknown: the agent was restarted.")
+                        .withNext(NextStep.here("To list the backups", Show.BACKUPS)));
+    }
+}

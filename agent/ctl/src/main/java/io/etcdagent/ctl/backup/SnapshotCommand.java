@@ -1,0 +1,108 @@
+package io.etcdagent.ctl.backup;
+
+import static io.etcdagent.ctl.core.CommandException.usage;
+
+import io.etcdagent.ctl.core.ClusterCommand;
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.RequestOptions;
+import io.etcdagent.ctl.terminal.ProgressLine;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.SavedSnapshot;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.Download;
+import io.etcdagent.protocol.transfer.TransferProgress;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "snapshot",
+        description = {
+            "Save a snapshot to a file",
+            "Works without quorum. FILE is created only after the snapshot has been verified, and is readable only"
+                    + " by its owner."
+        },
+        footer = {
+            "  etcd-agentctl snapshot /var/backups/etcd.db",
+            "  etcd-agentctl snapshot --from etcd-2 --force etcd.db"
+        })
+public final class SnapshotCommand implements ClusterCommand {
+
+    @Parameters(paramLabel = "FILE", description = "The file to create")
+    private String file = "";
+
+    @Option(
+            names = "--from",
+            paramLabel = "MEMBER",
+            defaultValue = "",
+            description = "Name or ID of another member to read from")
+    private String from = "";
+
+    @Option(names = "--force", description = "Replace FILE if it exists")
+    private boolean force;
+
+    @Mixin
+    final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+    @Override
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
+        SnapshotTarget target = target();
+        target.validate(ctl.findOtherEtcdUser());
+        SavedSnapshot result;
+        try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT);
+                ProgressLine progress = new ProgressLine(ctl.terminal())) {
+            long startNanos = System.nanoTime();
+            result = target.save(
+                    download,
+                    received -> progress.update(() -> new TransferProgress(
+                                    received,
+                                    download.contentLength(),
+                                    Duration.ofNanos(System.nanoTime() - startNanos))
+                            .describe()));
+        } catch (IOException e) {
+            throw new CommandException(
+                    ExitCode.FAILED, Notice.of("No snapshot was saved.").withDetail(String.valueOf(e.getMessage())), e);
+        }
+        return ctl.print(
+                result,
+                snapshot -> List.of(
+                        "Saved and verified " + snapshot.file() + " (" + FileSize.format(snapshot.bytes()) + ").",
+                        "SHA-256: " + snapshot.sha256()));
+    }
+
+    private SnapshotTarget target() throws CommandException {
+        if (file.isEmpty()) {
+            throw usage("FILE must not be empty.");
+        }
+        if (file.equals("-")) {
+            throw usage("A snapshot cannot be written to standard output. For a file named '-', use './-'.");
+        }
+        return new SnapshotTarget(Path.of(file).toAbsolutePath().normalize(), force);
+    }
+
+    @Override
+    public Optional<NextStep> nextStep(AgentException failure) {
+        if (failure instanceof AgentProblemException && !from.isEmpty()) {
+            return Optional.of(NextStep.here("To list the members", Show.MEMBERS));
+        }
+        return failure instanceof AgentProblemException problem
+                        && problem.kind() == AgentProblemException.Kind.UNAVAILABLE
+                ? Optional.of(NextStep.here(
+                        "To save a snapshot of another member",
+                        Call.of(Call.Kind.SNAPSHOT, "--from", "MEMBER", "FILE")))
+                : Optional.empty();
+    }
+}

@@ -1,0 +1,80 @@
+package io.etcdagent.ctl.core;
+
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.SshTransport;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Collectors;
+
+/** An agent that the command line selects. Thread-safe. */
+public final class AgentHost {
+
+    private final Optional<String> address;
+    private final String name;
+    private final AgentClient client;
+    private final Optional<SshTransport> ssh;
+
+    /** The names by which the agents' steps may refer to this host. */
+    private final Set<String> aliases = ConcurrentHashMap.newKeySet();
+
+    /**
+     * Creates a host without connecting.
+     *
+     * @param address the value for {@code --host}, or empty for the local agent
+     * @param name the host in that address
+     */
+    public AgentHost(Optional<String> address, String name, AgentClient client) {
+        this(address, name, client, Optional.empty());
+    }
+
+    /** Creates a host that is reached through SSH, without logging in. */
+    AgentHost(SshTransport ssh, Duration timeout) {
+        this(Optional.of(ssh.name()), ssh.host(), new AgentClient(ssh, timeout), Optional.of(ssh));
+    }
+
+    private AgentHost(Optional<String> address, String name, AgentClient client, Optional<SshTransport> ssh) {
+        this.ssh = ssh;
+        this.address = address;
+        this.name = name;
+        this.client = client;
+        aliases.add(name);
+    }
+
+    public Optional<String> address() {
+        return address;
+    }
+
+    public String name() {
+        return name;
+    }
+
+    /** Returns the SSH login, or empty for the local agent and for TLS. */
+    public Optional<SshTransport> ssh() {
+        return ssh;
+    }
+
+    public AgentClient client() {
+        return client;
+    }
+
+    /** Runs a health check, and remembers what the agent calls its host and its member. */
+    public HealthReport checkHealth() throws AgentException {
+        HealthReport report = client.freshHealth();
+        aliases.add(report.node().host());
+        aliases.add(report.node().memberName());
+        return report;
+    }
+
+    public boolean isKnownAs(String alias) {
+        return aliases.contains(alias);
+    }
+
+    static String joinAddresses(Collection<AgentHost> hosts) {
+        return hosts.stream().flatMap(host -> host.address.stream()).collect(Collectors.joining(","));
+    }
+}

@@ -1,0 +1,162 @@
+package io.etcdagent.ctl.core;
+
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.ParseResult;
+
+/** Builds a shell-quoted command line for the operator to run next. */
+public final class FollowUpCommand {
+
+    private record Argument(String option, @Nullable String value) {
+
+        @Override
+        public String toString() {
+            if (value == null) {
+                return option;
+            }
+            // Attach a value that starts with -, because picocli would otherwise parse it as an option.
+            return option + (value.startsWith("-") ? "=" : " ") + ShellWords.quote(value);
+        }
+    }
+
+    private final String command;
+    private final List<Argument> arguments = new ArrayList<>();
+
+    /** The arguments after {@code --}, which must stay last. */
+    private List<String> trailing = List.of();
+
+    public FollowUpCommand(String command) {
+        this.command = command;
+    }
+
+    /** Copies a parsed command line. */
+    static FollowUpCommand of(ParseResult parseResult) {
+        List<String> values = leafCommand(parseResult).positionalParameters().stream()
+                .flatMap(parameter -> parameter.originalStringValues().stream())
+                .toList();
+        List<String> trailing = trailingArguments(parseResult);
+        String parameters = values.subList(0, Math.max(0, values.size() - trailing.size())).stream()
+                .map(value -> " " + ShellWords.quote(value))
+                .collect(Collectors.joining());
+        FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName() + parameters);
+        result.trailing = trailing;
+        for (ParseResult level = parseResult; level != null; level = level.subcommand()) {
+            for (OptionSpec option : level.matchedOptionsSet()) {
+                if (option.arity().max() == 0) {
+                    // Skip flags that were negated, as in --dry-run=false.
+                    if (Boolean.TRUE.equals(option.getValue())) {
+                        result.addFlag(option.longestName());
+                    }
+                } else {
+                    option.originalStringValues().forEach(value -> result.addOption(option.longestName(), value));
+                }
+            }
+        }
+        return result;
+    }
+
+    /**
+     * Copies a command line and adds the retry options of the gates. Returns empty if a failed gate has no such option.
+     * An override or a loss cannot be accepted by pasting: the reason and the names are placeholders that the agent
+     * rejects.
+     */
+    static Optional<NextStep> forRetry(List<GateView> gates, ParseResult parseResult) {
+        FollowUpCommand result = of(parseResult);
+        for (GateView gate : gates) {
+            RetryOption retry = gate.retryWith();
+            OptionSpec option =
+                    retry == null ? null : leafCommand(parseResult).optionsMap().get(retry.option());
+            if (retry == null || option == null) {
+                if (!gate.passed()) {
+                    return Optional.empty();
+                }
+                continue;
+            }
+            if (!option.isMultiValue()) {
+                result.removeOption(retry.option());
+            }
+            result.arguments.add(new Argument(retry.option(), retry.value()));
+        }
+        if (!GateView.missingConsent(gates).isEmpty()) {
+            // The dry run has already shown the plan.
+            result.removeOption("--dry-run");
+        }
+        List<String> placeholders = new ArrayList<>();
+        RetryOption consent = RetryOption.ACCEPT_LOSS;
+        if (result.hasOption(consent.option())) {
+            result.removeOption(consent.option()).addOption(consent.option(), consent.value());
+            placeholders.add("the names");
+        }
+        if (result.hasOption(RetryOption.OVERRIDE)) {
+            result.removeOption("--reason").addOption("--reason", "TEXT");
+            placeholders.add("your reason");
+        }
+        String purpose = (result.hasOption("--dry-run") ? "To see the plan anyway" : "To proceed anyway")
+                + (placeholders.isEmpty() ? "" : ", fill in " + String.join(" and ", placeholders));
+        return Optional.of(NextStep.forCaller(purpose, result.toString()));
+    }
+
+    static List<String> trailingArguments(ParseResult parseResult) {
+        return parseResult.originalArgs().stream()
+                .dropWhile(argument -> !argument.equals("--"))
+                .skip(1)
+                .toList();
+    }
+
+    public FollowUpCommand withHosts(List<AgentHost> hosts) {
+        return setOption("--host", AgentHost.joinAddresses(hosts));
+    }
+
+    /** Returns the command without {@code --accept-loss}, so that a loss cannot be accepted by pasting. */
+    public FollowUpCommand withoutConsent() {
+        return removeOption(RetryOption.ACCEPT_LOSS.option());
+    }
+
+    public FollowUpCommand setOption(String option, String value) {
+        return removeOption(option).addOption(option, value);
+    }
+
+    private static CommandSpec leafCommand(ParseResult parseResult) {
+        return parseResult.hasSubcommand() ? leafCommand(parseResult.subcommand()) : parseResult.commandSpec();
+    }
+
+    public FollowUpCommand addFlag(String option) {
+        arguments.add(new Argument(option, null));
+        return this;
+    }
+
+    /** Adds an option, unless its value is null or blank. */
+    public FollowUpCommand addOption(String option, @Nullable String value) {
+        if (value != null && !value.isBlank()) {
+            arguments.add(new Argument(option, value));
+        }
+        return this;
+    }
+
+    private FollowUpCommand removeOption(String option) {
+        arguments.removeIf(argument -> argument.option().equals(option));
+        return this;
+    }
+
+    private boolean hasOption(String option) {
+        return arguments.stream().anyMatch(argument -> argument.option().equals(option));
+    }
+
+    @Override
+    public String toString() {
+        return command
+                + arguments.stream().map(argument -> " " + argument).collect(Collectors.joining())
+                + (trailing.isEmpty()
+                        ? ""
+                        : trailing.stream().map(ShellWords::quote).collect(Collectors.joining(" ", " -- ", "")));
+    }
+}

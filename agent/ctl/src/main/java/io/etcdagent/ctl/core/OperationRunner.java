@@ -1,0 +1,351 @@
+package io.etcdagent.ctl.core;
+
+import static io.etcdagent.ctl.terminal.Text.formatDuration;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
+
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.ProgressLine;
+import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.AgentUnreachableException;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.EnumSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.UUID;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Starts operations on one host, and prints their progress and their result. */
+public final class OperationRunner {
+
+    /** How long to wait for a restarting agent. It equals the start timeout of etcd-agent.service. */
+    private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
+
+    private final EtcdAgentCtl ctl;
+    private final AgentHost host;
+    private final Terminal terminal;
+
+    /** Creates the runner for a command that asks one agent. */
+    public OperationRunner(EtcdAgentCtl ctl) throws CommandException {
+        this(ctl, ctl.host());
+    }
+
+    public OperationRunner(EtcdAgentCtl ctl, AgentHost host) {
+        this.host = host;
+        this.ctl = ctl;
+        this.terminal = ctl.terminal();
+    }
+
+    public ExitCode run(OperationRequest request) throws AgentException, CommandException, InterruptedException {
+        return ExitCode.of(runToCompletion(request, /* prompting= */ false).state());
+    }
+
+    /**
+     * Runs an operation on all listed hosts at once, as is needed to start members whose quorum depends on each other.
+     */
+    public static ExitCode runOnAll(EtcdAgentCtl ctl, OperationRequest request)
+            throws CommandException, InterruptedException {
+        Map<AgentHost, OperationView> running = new LinkedHashMap<>();
+        Set<ExitCode> results = EnumSet.noneOf(ExitCode.class);
+        for (AgentHost host : ctl.hosts()) {
+
+            try {
+                running.put(host, new OperationRunner(ctl, host).submit(request));
+            } catch (AgentException | CommandException e) {
+                ctl.terminal().printError("On " + host.name() + ": " + e.getMessage());
+                results.add(ExitCode.FAILED);
+            }
+        }
+        for (Map.Entry<AgentHost, OperationView> entry : running.entrySet()) {
+            OperationRunner runner = new OperationRunner(ctl, entry.getKey());
+            try {
+                OperationView result = runner.follow(entry.getValue());
+                runner.printResult(result);
+                results.add(ExitCode.of(result.state()));
+            } catch (AgentException e) {
+                throw new CommandException.AgentFailed(entry.getKey(), e);
+            }
+        }
+        return results.size() == 1 ? results.iterator().next() : ExitCode.FAILED;
+    }
+
+    /**
+     * Runs an operation that needs confirmation. Prompts unless {@code --dry-run}, {@code --yes} or {@code
+     * --accept-loss} is given.
+     *
+     * @param prompt builds the confirmation prompt from the result of the dry run
+     */
+    public ExitCode runIfConfirmed(
+            OperationRequest request,
+            RequestOptions.ConfirmationOptions options,
+            Function<OperationView, String> prompt)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        if (options.isDryRun() || options.isConfirmed() || request.acceptLoss() != null) {
+            return run(request.withDryRun(options.isDryRun()));
+        }
+        ctl.requireInteractive();
+        return runWithPrompt(request, prompt);
+    }
+
+    /**
+     * Shows a dry run, and continues only if there is something to do and the operator confirms it. If data would be
+     * given up, the consent to that loss replaces the given prompt.
+     */
+    public ExitCode runWithPrompt(OperationRequest request, Function<OperationView, String> prompt)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        OperationView plan = runToCompletion(request.withDryRun(true), /* prompting= */ true);
+        List<String> loss = GateView.missingConsent(plan.gates());
+        if (plan.state() != (loss.isEmpty() ? OperationState.SUCCEEDED : OperationState.REFUSED)) {
+            return ExitCode.REFUSED;
+        }
+        if (plan.skipped()) {
+            return ExitCode.OK;
+        }
+        boolean confirmed = loss.isEmpty() ? terminal.confirm(prompt.apply(plan)) : ctl.confirmLoss(loss);
+        if (!confirmed) {
+            return ctl.reportNotConfirmed();
+        }
+        // The agent refuses a join if the endpoint no longer belongs to the cluster that was confirmed.
+        return run(request.withCluster(plan.targetCluster()).withAcceptLoss(loss.isEmpty() ? null : loss));
+    }
+
+    /** Runs an operation and returns its final state. */
+    private OperationView runToCompletion(OperationRequest request, boolean prompting)
+            throws AgentException, CommandException, InterruptedException {
+        OperationView operation = submit(request);
+        if (operation.state() == OperationState.RUNNING) {
+            printTitle(operation);
+            operation = newFollower(operation)
+                    .follow(terminal, interruptNotice(operation), new EventPrinter())
+                    .operation();
+        } else if (ctl.isJson()) {
+            // The operation finished immediately, so there are no events.
+            terminal.print(ctl.toJsonLine(operation));
+        }
+        printResult(operation, request.dryRun() && !prompting, prompting);
+        return operation;
+    }
+
+    /** Prints the result of a finished operation, unless its last event in JSON has. */
+    public void printResult(OperationView operation) {
+        printResult(operation, false, false);
+    }
+
+    private void printResult(OperationView operation, boolean withAllGates, boolean prompting) {
+        if (!ctl.isJson()) {
+            Notice notice = ctl.steps(host).apply(toNotice(operation));
+            List<GateView> gates = ctl.steps(host).applyToGates(operation.gates());
+            boolean promptFollows =
+                    prompting && !GateView.missingConsent(operation.gates()).isEmpty();
+            if (operation.state() == OperationState.REFUSED && !promptFollows) {
+                notice = ctl.withRetryStep(notice, operation.gates());
+            }
+            Color color = color(operation.state());
+            terminal.print(
+                    withAllGates
+                            ? NoticeLayout.formatWithAllGates(notice, color, gates)
+                            : NoticeLayout.format(notice, color, gates));
+        }
+    }
+
+    /** Runs an operation without printing anything. */
+    public OperationView runQuietly(OperationRequest request)
+            throws AgentException, CommandException, InterruptedException {
+        return awaitQuietly(submit(request));
+    }
+
+    OperationView awaitQuietly(OperationView operation) throws AgentException, CommandException, InterruptedException {
+        return operation.state() == OperationState.RUNNING
+                ? newFollower(operation).follow(event -> {}).operation()
+                : operation;
+    }
+
+    /** Prints the progress of an operation that is a step of a procedure, and returns its final state. */
+    public OperationView follow(OperationView operation) throws AgentException, CommandException, InterruptedException {
+        printTitle(operation);
+        return newFollower(operation).follow(new EventPrinter()).operation();
+    }
+
+    /**
+     * Like {@link #follow}, but only the output of programs stays on the screen. A terminal also shows the current
+     * step.
+     */
+    public OperationView followBriefly(OperationView operation, Duration reconnectTimeout)
+            throws AgentException, CommandException, InterruptedException {
+        EventPrinter printer = new EventPrinter();
+        try (ProgressLine progress = new ProgressLine(terminal)) {
+            return newFollower(operation, reconnectTimeout)
+                    .follow(event -> {
+                        if (ctl.isJson() || event.output() != null) {
+                            progress.clear();
+                            printer.accept(event);
+                        } else {
+                            String line = "  " + event.operation().message();
+                            progress.show(line.substring(0, Math.min(line.length(), ctl.columns() - 1)));
+                        }
+                    })
+                    .operation();
+        }
+    }
+
+    /** Submits the request. If the agent is restarting, retries with the same idempotency key. */
+    private OperationView submit(OperationRequest request)
+            throws AgentException, CommandException, InterruptedException {
+        return submit(request, AGENT_RESTART_TIMEOUT, false);
+    }
+
+    /** Submits a request that must not be left out, waiting even for an agent that is unreachable or busy. */
+    public OperationView submitPatiently(OperationRequest request, Duration timeout)
+            throws AgentException, CommandException, InterruptedException {
+        return submit(request, timeout, true);
+    }
+
+    private OperationView submit(OperationRequest request, Duration timeout, boolean patient)
+            throws AgentException, CommandException, InterruptedException {
+        String idempotencyKey = UUID.randomUUID().toString();
+        long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        Backoff backoff = new Backoff();
+        for (boolean first = true; ; first = false) {
+            try {
+                return host.client().startOperation(request, idempotencyKey);
+            } catch (AgentException e) {
+                if (!isWorthRetrying(e, first, patient) || System.nanoTime() - deadlineNanos >= 0) {
+                    throw ctl.translate(e, host);
+                }
+                if (first) {
+                    terminal.printError((e instanceof AgentProblemException problem
+                                    ? problem.problem().detail()
+                                    : e.getMessage() + ".")
+                            + " Waiting for the agent.");
+                }
+                Thread.sleep(backoff.next(e).toMillis());
+            }
+        }
+    }
+
+    private static boolean isWorthRetrying(AgentException e, boolean first, boolean patient) {
+        // An agent that has announced its restart is then unreachable for a while, and then not ready.
+        boolean absenceExpected = patient || !first;
+        if (e instanceof AgentProblemException problem) {
+            return switch (problem.kind()) {
+                case RESTARTING -> true;
+                case NOT_READY -> absenceExpected;
+                case CONFLICT -> patient;
+                default -> false;
+            };
+        }
+        return e instanceof AgentUnreachableException && absenceExpected;
+    }
+
+    private void printTitle(OperationView operation) {
+        if (!ctl.isJson()) {
+            terminal.print(formatTitle(operation));
+        }
+    }
+
+    private EventFollower<OperationEvent> newFollower(OperationView operation) {
+        return newFollower(operation, EventFollower.RECONNECT_TIMEOUT);
+    }
+
+    private EventFollower<OperationEvent> newFollower(OperationView operation, Duration reconnectTimeout) {
+        AgentClient agent = host.client();
+        return new EventFollower<>(
+                () -> agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT),
+                event -> event.operation().state() != OperationState.RUNNING,
+                terminal::printError,
+                reconnectTimeout,
+                ctl.steps(host));
+    }
+
+    private static Notice interruptNotice(OperationView operation) {
+        Notice notice = Notice.of("The operation continues in the background.")
+                .withNext(NextStep.here("To check its progress", Show.PROGRESS));
+        // A start cannot be canceled, because its member is already down.
+        return operation.kind() == OperationKind.START
+                ? notice
+                : notice.withNext(NextStep.here("To cancel it", Call.of(Call.Kind.CANCEL, operation.id())));
+    }
+
+    /** Formats the result of an operation. */
+    public static List<String> formatResult(OperationView operation, RemoteSteps steps) {
+        return NoticeLayout.format(
+                steps.apply(toNotice(operation)), color(operation.state()), steps.applyToGates(operation.gates()));
+    }
+
+    private static Notice toNotice(OperationView operation) {
+        Notice notice = operation.notice();
+        return notice != null
+                ? notice
+                : Notice.of(formatTitle(operation) + ": " + operation.state().wireName())
+                        .withDetail(operation.message());
+    }
+
+    /** Returns a title such as {@code Operation 20261123-030000-0a1b2c3d (restart) on etcd-1 (7c37f7dc10558fae)}. */
+    public static String formatTitle(OperationView operation) {
+        return "Operation " + operation.id() + " (" + operation.kind().wireName() + ") on "
+                + formatMember(operation.memberName(), operation.memberId());
+    }
+
+    public static Color color(OperationState state) {
+        return switch (state) {
+            case RUNNING -> Color.PLAIN;
+            case SUCCEEDED -> Color.GREEN;
+            case REFUSED, CANCELED -> Color.YELLOW;
+            case FAILED -> Color.RED;
+        };
+    }
+
+    /** Prints events, skipping the duplicates that the agent replays after a reconnect. */
+    private final class EventPrinter implements Consumer<OperationEvent> {
+
+        private @Nullable OperationEvent previous;
+
+        @Override
+        public void accept(OperationEvent event) {
+            if (previous != null && previous.sequence() >= event.sequence()) {
+                return;
+            }
+            OperationView operation = event.operation();
+            if (ctl.isJson()) {
+                terminal.print(ctl.toJsonLine(event));
+            } else if (operation.state() == OperationState.RUNNING
+                    && (event.output() != null || !isDuplicate(operation))) {
+                // The final event is skipped here because it is printed separately as the result.
+                terminal.print(format(event));
+            }
+            previous = event;
+        }
+
+        private boolean isDuplicate(OperationView operation) {
+            return previous != null
+                    && previous.operation().phase() == operation.phase()
+                    && previous.operation().message().equals(operation.message());
+        }
+
+        private static String format(OperationEvent event) {
+            String elapsed = "%7s".formatted(formatDuration(Duration.ofMillis(event.elapsedMillis())));
+            String phase = "%-12s".formatted(event.operation().phase().wireName());
+            return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  "
+                    + Objects.requireNonNullElse(
+                            event.output(), event.operation().message());
+        }
+    }
+}

@@ -1,0 +1,156 @@
+package io.etcdagent.ctl.core;
+
+import io.etcdagent.protocol.OperationRequest;
+import java.time.Duration;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** Options that several commands share. */
+public final class RequestOptions {
+
+    private RequestOptions() {}
+
+    public static final class ReasonOption {
+
+        @Option(
+                names = "--reason",
+                paramLabel = "TEXT",
+                description = "Reason, shown to other operators and written to the audit log")
+        private @Nullable String reason;
+
+        public @Nullable String text() {
+            return reason;
+        }
+
+        /** Returns the reason, or throws a usage error that names {@code requiredBy} if the reason is missing. */
+        public String require(String requiredBy) throws CommandException {
+            // Suggested commands have the placeholder, so that they do nothing if they are only pasted.
+            if (reason == null || reason.isBlank() || reason.equals("TEXT")) {
+                throw CommandException.usage(requiredBy + " requires --reason, in your own words, for the audit log.");
+            }
+            return reason;
+        }
+    }
+
+    public static final class OverrideOption {
+
+        @Option(
+                names = "--override",
+                paramLabel = "GATE",
+                description = "Ignore a failing gate (see etcd-agentctl(1)); requires --reason")
+        private @Nullable List<String> gates;
+
+        /** Returns the names of the gates, which the agent validates, or null if there are none. */
+        public @Nullable List<String> gates(ReasonOption reason) throws CommandException {
+            if (gates != null) {
+                reason.require("--override");
+            }
+            return gates;
+        }
+    }
+
+    /** The {@code --yes} option. Every command that changes something has it, so scripts need not know which ask. */
+    public static final class YesOption {
+
+        @Option(
+                names = {"-y", "--yes"},
+                description = "Do not ask for confirmation")
+        private boolean yes;
+
+        public boolean isSet() {
+            return yes;
+        }
+    }
+
+    /** The options of a command that shows its plan and asks for confirmation. */
+    public static final class ConfirmationOptions {
+
+        @Option(names = "--dry-run", description = "Show the plan without changing anything")
+        private boolean dryRun;
+
+        @Mixin
+        private final YesOption yes = new YesOption();
+
+        public boolean isDryRun() {
+            return dryRun;
+        }
+
+        public boolean isConfirmed() {
+            return yes.isSet();
+        }
+    }
+
+    public static final class LossOption {
+
+        @Option(
+                names = "--accept-loss",
+                paramLabel = "MEMBERS",
+                split = ",",
+                hideParamSyntax = true,
+                description = "Give up the data of these members (names, separated by commas) without a prompt")
+        private @Nullable List<String> members;
+
+        public @Nullable List<String> members() {
+            return members;
+        }
+    }
+
+    public static final class SettleOption {
+
+        @Option(
+                names = "--settle",
+                paramLabel = "DURATION",
+                description = "How long a member must stay healthy after it starts (default: 2s)")
+        private @Nullable Duration settle;
+
+        /** Returns the settle time in seconds, or null for the agent's default. */
+        public @Nullable Double seconds() {
+            return settle == null ? null : settle.toMillis() / 1000.0;
+        }
+    }
+
+    /** The options for running a hook while etcd is stopped and for conditional restarts. */
+    public static final class HookOptions {
+
+        @Option(
+                names = "--hook",
+                paramLabel = "NAME",
+                description = "Run /etc/etcd-agent/hooks.d/NAME as root while etcd is stopped. If the hook"
+                        + " fails, etcd is still started, but the restart is reported as failed")
+        private @Nullable String hook;
+
+        @Option(
+                names = "--reboot",
+                description =
+                        "Reboot the host while etcd is stopped, instead of running a --hook. Must be enabled by root"
+                                + " (see REBOOTS in etcd-agent(8))")
+        private boolean reboot;
+
+        @Option(
+                names = "--if-required",
+                description = "Skip a member unless etcd's binary, settings or CA files have changed since it started."
+                        + " With --reboot: skip a host unless it requires a reboot")
+        private boolean ifRequired;
+
+        /** Returns the name of the hook, or null for a plain restart. */
+        public @Nullable String name() throws CommandException {
+            if (reboot && hook != null) {
+                throw CommandException.usage("--hook and --reboot cannot be used together.");
+            }
+            if (ifRequired && hook != null) {
+                throw CommandException.usage("--hook and --if-required cannot be used together.");
+            }
+            if (!reboot) {
+                return hook;
+            }
+            return ifRequired ? OperationRequest.REBOOT_IF_REQUIRED : OperationRequest.REBOOT;
+        }
+
+        /** Returns whether to skip members without a pending restart. A conditional reboot uses a hook instead. */
+        public boolean isRestartIfRequired() {
+            return ifRequired && !reboot;
+        }
+    }
+}

@@ -1,0 +1,495 @@
+package io.etcdagent.ctl.data;
+
+import static io.etcdagent.ctl.core.CommandException.usage;
+
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.KeyFormat;
+import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.datadir.Corruption;
+import io.etcdagent.datadir.CorruptionCollector;
+import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.PrefixSizes;
+import io.etcdagent.datadir.StoredMember;
+import io.etcdagent.datadir.backend.BoltCheck;
+import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.backend.MvccStore.Change;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.ReadDatabase;
+import io.etcdagent.protocol.Action.StartRollout;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.EventKind;
+import io.etcdagent.protocol.InspectLine.EventView;
+import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.InspectLine.LeaseView;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.client.AgentException;
+import java.io.IOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.Comparator;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ScopeType;
+
+@Command(
+        name = "db",
+        synopsisSubcommandLabel = "prefixes|keys|get|leases|members|meta|hash|check",
+        scope = ScopeType.INHERIT,
+        description = {
+            "Read or check a database file without etcd",
+            "FILE is member/snap/db in etcd's data directory, a copy of it, or a snapshot. The file is never modified."
+                    + " If it is corrupt, the readable part is shown and the exit status is 1.",
+            "The file can be read while etcd is running, but writes from the last 100 ms may be missing. Under a"
+                    + " heavy write load, read a snapshot instead."
+        },
+        footer = {
+            "  etcd-agentctl db check --file /var/lib/etcd/member/snap/db",
+            "  etcd-agentctl db keys /registry/pods/ --file etcd.db"
+        })
+public final class DbCommand {
+
+    /** The memory limit above which the smallest prefixes are merged. Sufficient for tens of thousands of prefixes. */
+    private static final long MAX_PREFIX_MEMORY_BYTES = 4 << 20;
+
+    private static final int MAX_KEYS_SHOWN = 3;
+
+    private static final String NOT_RECORDED = "not recorded";
+
+    @Option(
+            names = "--file",
+            required = true,
+            scope = ScopeType.INHERIT,
+            paramLabel = "FILE",
+            description = "Database file (required)")
+    private Path file = Path.of("");
+
+    public static CommandLine commandLine() {
+        DbCommand db = new DbCommand();
+        return new CommandLine(db)
+                .addSubcommand(db.new DbPrefixesCommand())
+                .addSubcommand(db.new DbKeysCommand())
+                .addSubcommand(db.new DbGetCommand())
+                .addSubcommand(db.new DbLeasesCommand())
+                .addSubcommand(db.new DbMembersCommand())
+                .addSubcommand(db.new DbMetaCommand())
+                .addSubcommand(db.new DbHashCommand())
+                .addSubcommand(db.new DbCheckCommand());
+    }
+
+    @Command(
+            name = "prefixes",
+            description = "Show the space used by each key prefix, largest first",
+            footer = "  etcd-agentctl db prefixes --depth 3 --file /var/lib/etcd/member/snap/db")
+    final class DbPrefixesCommand implements Subcommand {
+
+        @Mixin
+        private final DataCommands.PrefixParameter prefix = new DataCommands.PrefixParameter();
+
+        @Mixin
+        private final DataCommands.DepthOption depth = new DataCommands.DepthOption();
+
+        @Mixin
+        private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            byte[] prefixBytes = prefix.bytes();
+            OptionalLong requestedRevision = revision.requested();
+            PrefixSizes sizes = new PrefixSizes(prefixBytes, depth.levels(), MAX_PREFIX_MEMORY_BYTES);
+            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (result, corruptions) -> {
+                for (MvccStore.Key key : result.keys()) {
+                    if (!key.deleted()) {
+                        sizes.add(key.name(), (long) key.name().length + key.valueSize(), key.modRevision());
+                    }
+                }
+                List<PrefixSizes.Size> prefixes = sizes.finish();
+                ExitCode code = new KeyPrinter(ctl)
+                        .printPrefixes(
+                                toKeySource(
+                                        result.revision(), prefixes.stream().map(DbCommand::toPrefixLine), corruptions),
+                                prefixBytes);
+                if (!ctl.isJson()) {
+                    describeOldRevisions(result, prefixes.get(0).bytes()).forEach(ctl.terminal()::printError);
+                }
+                return code;
+            });
+        }
+
+        /**
+         * Returns a hint listing the keys with the largest history if old revisions use more space than current values.
+         */
+        private static List<String> describeOldRevisions(MvccStore.Keys result, long currentBytes) {
+            long bytes =
+                    result.keys().stream().mapToLong(MvccStore.Key::olderBytes).sum();
+            if (bytes <= currentBytes) {
+                return List.of();
+            }
+            String largestKeys = result.keys().stream()
+                    .sorted(Comparator.comparingLong(MvccStore.Key::olderBytes).reversed())
+                    .limit(MAX_KEYS_SHOWN)
+                    .filter(key -> key.olderBytes() > 0)
+                    .map(key -> KeyFormat.format(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
+                    .collect(Collectors.joining(", "));
+            return NoticeLayout.format(
+                    Notice.of("Old revisions take an additional " + FileSize.format(bytes) + ". Largest: "
+                                    + largestKeys)
+                            .withNext(NextStep.forCaller(
+                                    "To discard them (use a lower revision if clients still need them), with etcd's endpoint and certificates in the ETCDCTL_ variables",
+                                    "etcdctl compact " + result.revision()))
+                            .withNext(NextStep.forUnit(
+                                    Place.HERE, "To then reclaim the space", StartRollout.of(RolloutKind.DEFRAGMENT))),
+                    Color.PLAIN);
+        }
+    }
+
+    @Command(
+            name = "keys",
+            description = "List keys with their revisions, leases and sizes",
+            footer = "  etcd-agentctl db keys /registry/pods/ --file /var/lib/etcd/member/snap/db")
+    final class DbKeysCommand implements Subcommand {
+
+        @Mixin
+        private final DataCommands.PrefixParameter prefix = new DataCommands.PrefixParameter();
+
+        @Mixin
+        private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            byte[] prefixBytes = prefix.bytes();
+            OptionalLong requestedRevision = revision.requested();
+            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (result, corruptions) -> {
+                Stream<InspectLine> keys =
+                        result.keys().stream().filter(key -> !key.deleted()).map(DbCommand::toKeyLine);
+                return new KeyPrinter(ctl).printKeys(toKeySource(result.revision(), keys, corruptions), prefixBytes);
+            });
+        }
+    }
+
+    @Command(
+            name = "get",
+            description = "Show a key and its value, or its history",
+            footer = "  etcd-agentctl db get /registry/namespaces/default --history --file etcd.db")
+    final class DbGetCommand implements Subcommand {
+
+        @Mixin
+        private final DataCommands.KeyParameter key = new DataCommands.KeyParameter();
+
+        @Option(names = "--history", description = "Show every change since the last compaction")
+        private boolean history;
+
+        @Mixin
+        private final DataCommands.ValueOptions value = new DataCommands.ValueOptions();
+
+        @Mixin
+        private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            value.validate(ctl);
+            byte[] name = key.bytes();
+            OptionalLong requestedRevision = revision.requested();
+            return read(ctl, store -> store.history(requestedRevision, name, history), (result, corruptions) -> {
+                List<Change> changes = result.changes();
+                Stream<InspectLine> lines = history
+                        ? changes.stream().map(change -> InspectLine.of(toEventView(change)))
+                        : changes.stream()
+                                .filter(change -> !change.deleted())
+                                .map(change -> InspectLine.of(toKeyView(change)));
+                // If the key has changes but no value, its last change was a deletion.
+                OptionalLong deletedAt = changes.isEmpty()
+                        ? OptionalLong.empty()
+                        : OptionalLong.of(changes.get(0).revision());
+                return new KeyPrinter(ctl)
+                        .printKey(toKeySource(result.revision(), lines, corruptions), name, deletedAt, value);
+            });
+        }
+    }
+
+    @Command(
+            name = "leases",
+            description = "List leases and their keys",
+            footer = "  etcd-agentctl db leases --file /var/lib/etcd/member/snap/db")
+    final class DbLeasesCommand implements Subcommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            return read(ctl, MvccStore::leases, (result, corruptions) -> {
+                Stream<InspectLine> leases = result.leases().stream().map(DbCommand::toLeaseLine);
+                return new KeyPrinter(ctl).printLeases(toKeySource(result.revision(), leases, corruptions));
+            });
+        }
+    }
+
+    @Command(
+            name = "members",
+            description = "List the members of the cluster",
+            footer = "  etcd-agentctl db members --file /var/lib/etcd/member/snap/db")
+    final class DbMembersCommand implements Subcommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            return read(
+                    ctl, MvccStore::members, (members, corruptions) -> ctl.print(members, DbMembersCommand::format));
+        }
+
+        private static List<String> format(MvccStore.Members view) {
+            Table table = new Table("ID", "NAME", "ROLE", "PEER URLS", "CLIENT URLS");
+            for (StoredMember member : view.members()) {
+                table.addRow(
+                        member.id(),
+                        member.name().isEmpty() ? "-" : member.name(),
+                        member.learner() ? "learner" : "voter",
+                        member.peerUrls().isEmpty() ? "-" : String.join(",", member.peerUrls()),
+                        member.clientUrls().isEmpty() ? "-" : String.join(",", member.clientUrls()));
+            }
+            List<String> lines = new ArrayList<>(table.lines());
+            if (!view.removed().isEmpty()) {
+                lines.add("Removed members: " + String.join(", ", view.removed()));
+            }
+            return lines;
+        }
+    }
+
+    @Command(
+            name = "meta",
+            description = "Show the revision, applied index and other metadata",
+            footer = "  etcd-agentctl db meta --file /var/lib/etcd/member/snap/db")
+    final class DbMetaCommand implements Subcommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            return read(ctl, MvccStore::info, (info, corruptions) -> ctl.print(info, DbMetaCommand::format));
+        }
+
+        private static List<String> format(MvccStore.Info info) {
+            List<String> lines = new ArrayList<>();
+            lines.add(
+                    info.file() + ", " + FileSize.format(info.fileBytes()) + (info.inUse() ? ", in use by etcd" : ""));
+            lines.add("  revision        " + info.revision());
+            lines.add("  compacted       "
+                    + (info.compacted() == 0 ? "never" : "before " + info.compacted())
+                    + (info.compactionFinished() ? "" : ", in progress"));
+            lines.add("  applied index   "
+                    + (info.consistentIndex().isEmpty()
+                            ? NOT_RECORDED
+                            : Long.toUnsignedString(info.consistentIndex().getAsLong()))
+                    + (info.term().isEmpty() ? "" : " (term " + info.term().getAsLong() + ")"));
+            lines.add("  cluster version " + info.clusterVersion().orElse(NOT_RECORDED)
+                    + info.storageVersion()
+                            .map(version -> ", storage version " + version)
+                            .orElse(""));
+            lines.add("  authentication  " + (info.authentication() ? "enabled, " : "disabled, ") + info.users()
+                    + " users, " + info.roles() + " roles");
+            lines.add("  leases          " + info.leases()
+                    + (info.leaseBytes() == 0
+                            ? ""
+                            : ", using " + FileSize.format(info.leaseBytes()) + " ("
+                                    + 100 * info.leaseBytes() / info.fileBytes() + "% of the file)"));
+            lines.add("  alarms          " + (info.alarms().isEmpty() ? "none" : String.join(", ", info.alarms())));
+            lines.add("  pages           " + info.pageSize() + " bytes each, high-water mark at "
+                    + FileSize.format(info.usedBytes()));
+            return lines;
+        }
+    }
+
+    @Command(
+            name = "hash",
+            description = "Print the key-value hash, as in etcdctl endpoint hashkv",
+            footer = "  etcd-agentctl db hash --rev 1200 --file etcd.db")
+    final class DbHashCommand implements Subcommand {
+
+        @Mixin
+        private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            OptionalLong requestedRevision = revision.requested();
+            return read(
+                    ctl,
+                    store -> store.hash(requestedRevision),
+                    (result, corruptions) -> ctl.print(result, hash -> List.of(Long.toString(hash.hash()))));
+        }
+    }
+
+    @Command(
+            name = "check",
+            description = "Check the file for corruption",
+            footer = "  etcd-agentctl db check --file /var/lib/etcd/member/snap/db")
+    final class DbCheckCommand implements Subcommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            return read(ctl, MvccStore::check, (result, corruptions) -> {
+                ctl.print(result, DbCheckCommand::format);
+                return result.valid() ? ExitCode.OK : ExitCode.FAILED;
+            });
+        }
+
+        private static List<String> format(BoltCheck.CheckResult result) {
+            String pages = result.usedPages() + " pages in use (" + result.freePages() + " free), " + result.buckets()
+                    + " buckets and " + result.entries() + " entries";
+            if (result.valid()) {
+                String checksum = result.checksumValid().isEmpty() ? "" : ", and its checksum matches";
+                return NoticeLayout.format(
+                        Notice.of(result.file() + " is intact" + checksum + ".").withDetail("The file has " + pages),
+                        Color.GREEN);
+            }
+            Notice notice = Notice.of(result.file() + " is corrupt (" + result.corruptionCount()
+                            + (result.corruptionCount() == 1 ? " error)." : " errors).")
+                            + " Do not start etcd with this file or restore from it.")
+                    .withDetails(formatCorruptions(result.corruptions(), result.corruptionCount()))
+                    .withDetail("The readable part contains " + pages)
+                    .withNext(NextStep.forUnit(
+                            Place.HERE,
+                            "If this is a member's database file",
+                            new Operate(
+                                    OperationRequest.of(OperationKind.RECOVER).withDryRun(true))))
+                    .withNext(NextStep.here(
+                            "If this is a copy or a snapshot, save a new one", Call.of(Call.Kind.SNAPSHOT, "FILE")));
+            return NoticeLayout.format(notice, Color.RED);
+        }
+    }
+
+    @FunctionalInterface
+    private interface ResultPrinter<T> {
+        /** Prints a result, which is incomplete if {@code corruptions} is not empty. */
+        ExitCode print(T result, CorruptionCollector corruptions) throws AgentException, CommandException;
+    }
+
+    private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> query, ResultPrinter<T> printer)
+            throws AgentException, CommandException {
+        ctl.agentOptions.requireLocalHost();
+        if (!Files.isRegularFile(file) && Files.exists(file)) {
+            throw usage(file + " is not a regular file. The database file is member/snap/db in etcd's data directory.");
+        }
+        MvccStore.QueryResult<T> result;
+        try {
+            result = MvccStore.read(file, query);
+        } catch (NoSuchFileException e) {
+            throw new CommandException(ExitCode.USAGE, Notice.of(e.getFile() + " does not exist."), e);
+        } catch (AccessDeniedException e) {
+            throw CommandException.accessDenied(e);
+        } catch (IOException | CorruptionException e) {
+            throw new CommandException(ExitCode.FAILED, Notice.of(String.valueOf(e.getMessage())), e);
+        }
+        ExitCode code = printer.print(result.value(), result.corruptions());
+        CorruptionCollector corruptions = result.corruptions();
+        if (corruptions.count() == 0) {
+            return code;
+        }
+        throw new CommandException(
+                ExitCode.FAILED,
+                Notice.of(file + " is corrupt. The output is incomplete.")
+                        .withDetails(formatCorruptions(corruptions.retained(), corruptions.count()))
+                        .withNext(NextStep.here("To check the entire file", new ReadDatabase("check", file))));
+    }
+
+    /** Formats the given corruptions, followed by the number that were omitted. */
+    private static List<String> formatCorruptions(List<Corruption> corruptions, long count) {
+        List<String> lines = new ArrayList<>();
+        corruptions.forEach(corruption -> lines.add("Offset " + corruption.offset() + ": " + corruption.problem()));
+        if (count > corruptions.size()) {
+            lines.add((count - corruptions.size()) + " more not shown");
+        }
+        return lines;
+    }
+
+    private KeySource toKeySource(long revision, Stream<InspectLine> lines, CorruptionCollector corruptions) {
+        Optional<Problem> corruption = corruptions.retained().stream()
+                .findFirst()
+                .map(first -> Problem.of(
+                        "/problems/corrupt-file",
+                        "The file is corrupt, and the output is incomplete",
+                        500,
+                        first + (corruptions.count() == 1 ? "" : " (and " + (corruptions.count() - 1) + " more)"),
+                        null));
+        return KeySource.fromFile(revision, isInUse(), lines, corruption);
+    }
+
+    private boolean isInUse() {
+        return LockTable.system().isLocked(file);
+    }
+
+    private static InspectLine toPrefixLine(PrefixSizes.Size size) {
+        return InspectLine.of(new PrefixSizeView(
+                encodeBase64(size.prefix()),
+                size.depth(),
+                size.keys(),
+                size.bytes(),
+                size.latestRevision(),
+                size.foldedCount() == 0 ? null : size.foldedCount()));
+    }
+
+    private static InspectLine toKeyLine(MvccStore.Key key) {
+        return InspectLine.of(new KeyView(
+                encodeBase64(key.name()),
+                key.createRevision(),
+                key.modRevision(),
+                key.version(),
+                formatLeaseId(key.lease()),
+                (long) key.valueSize(),
+                null));
+    }
+
+    private static EventView toEventView(Change change) {
+        return change.deleted()
+                ? new EventView(
+                        EventKind.DELETE,
+                        new KeyView(
+                                encodeBase64(change.key().toByteArray()), 0, change.revision(), 0, null, null, null))
+                : new EventView(EventKind.PUT, toKeyView(change));
+    }
+
+    private static KeyView toKeyView(Change change) {
+        return new KeyView(
+                encodeBase64(change.key().toByteArray()),
+                change.createRevision(),
+                change.modRevision(),
+                change.version(),
+                formatLeaseId(change.lease()),
+                (long) change.value().size(),
+                encodeBase64(change.value().toByteArray()));
+    }
+
+    private static InspectLine toLeaseLine(MvccStore.Lease lease) {
+        List<String> keys = lease.keys().stream().map(DbCommand::encodeBase64).toList();
+        return InspectLine.of(new LeaseView(HexFormat.of().toHexDigits(lease.id()), lease.ttl(), null, keys, null));
+    }
+
+    private static @Nullable String formatLeaseId(long id) {
+        return id == 0 ? null : HexFormat.of().toHexDigits(id);
+    }
+
+    private static String encodeBase64(byte[] bytes) {
+        return Base64.getEncoder().encodeToString(bytes);
+    }
+}

@@ -1,0 +1,104 @@
+package io.etcdagent.ctl.multihost;
+
+import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.OperationRunner;
+import io.etcdagent.ctl.rebuild.Host;
+import io.etcdagent.ctl.rebuild.HostException;
+import io.etcdagent.ctl.rebuild.Obstacle;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.AgentUnreachableException;
+import java.time.Duration;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** A {@link Host} that is reached over SSH or TLS. */
+final class RemoteHost implements Host {
+
+    /** How long to wait for the agent: enough for its restart, but short, because the cluster may be down. */
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private final EtcdAgentCtl ctl;
+    private final AgentHost host;
+    private final OperationRunner runner;
+
+    /** The result of the first health check, which has logged in to all hosts at once. Null once it is used. */
+    private @Nullable Survey survey;
+
+    RemoteHost(EtcdAgentCtl ctl, AgentHost host, Survey survey) {
+        this.ctl = ctl;
+        this.host = host;
+        this.runner = new OperationRunner(ctl, host);
+        this.survey = survey;
+    }
+
+    @Override
+    public String name() {
+        return host.name();
+    }
+
+    @Override
+    public HealthReport health() throws HostException {
+        Survey first = survey;
+        survey = null;
+        try {
+            return first == null ? host.checkHealth() : first.require(host);
+        } catch (AgentException e) {
+            throw translate(e);
+        }
+    }
+
+    @Override
+    public OperationView submit(OperationRequest request) throws HostException, InterruptedException {
+
+        try {
+            return runner.submitPatiently(request, TIMEOUT);
+        } catch (AgentException | CommandException e) {
+            throw translate(e);
+        }
+    }
+
+    @Override
+    public OperationView await(OperationView operation) throws HostException, InterruptedException {
+
+        try {
+            return runner.followBriefly(operation, TIMEOUT);
+        } catch (AgentException | CommandException e) {
+            throw translate(e);
+        }
+    }
+
+    @Override
+    public List<NextStep> adapt(List<NextStep> steps) {
+        return ctl.steps(host).apply(steps);
+    }
+
+    private HostException translate(Exception failure) {
+        if (failure instanceof AgentUnreachableException e) {
+            Notice notice = e.reason().isOnAgentHost()
+                    ? e.notice()
+                    : Notice.of(e.notice().summary());
+            return new HostException(
+                    new Obstacle(this, notice, List.of()), e.reason().mayMeanHostIsDown());
+        }
+        if (failure instanceof AgentProblemException e && !e.gates().isEmpty()) {
+            return new HostException(
+                    new Obstacle(this, Notice.of(name() + " has refused the request."), e.gates()), false);
+        }
+        Notice cause =
+                failure instanceof CommandException e ? e.notice() : Notice.of(String.valueOf(failure.getMessage()));
+        // The summary of a refusal says that nothing was changed, which is true only for this host.
+        List<String> details = cause.details().isEmpty() ? List.of(cause.summary()) : cause.details();
+        return new HostException(
+                new Obstacle(
+                        this, new Notice("The request to " + name() + " has failed.", details, List.of()), List.of()),
+                false);
+    }
+}

@@ -1,0 +1,462 @@
+package io.etcdagent.ctl.operate;
+
+import static io.etcdagent.ctl.terminal.Text.formatMember;
+
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.OperationRunner;
+import io.etcdagent.ctl.core.RequestOptions;
+import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.CommandRestart;
+import io.etcdagent.ctl.multihost.RebuildScreen;
+import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.OperationView.SourceView;
+import io.etcdagent.protocol.OperationsView;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** The commands that start, list and cancel operations on the local member, such as {@code restart}. */
+public final class OperationCommands {
+
+    private OperationCommands() {}
+
+    /** The base class of commands that start an operation. */
+    abstract static class OperationCommand implements Subcommand {
+
+        @Mixin
+        final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
+
+        @Mixin
+        private final RequestOptions.OverrideOption overrides = new RequestOptions.OverrideOption();
+
+        OperationRequest request(OperationKind kind) throws CommandException {
+            return OperationRequest.of(kind).withReason(reason.text()).withOverrides(overrides.gates(reason));
+        }
+    }
+
+    /** The base class of commands that replace the member's data. */
+    abstract static class ReplacingCommand extends OperationCommand {
+
+        @Mixin
+        private final RequestOptions.LossOption loss = new RequestOptions.LossOption();
+
+        @Mixin
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+        @Override
+        OperationRequest request(OperationKind kind) throws CommandException {
+            return super.request(kind).withAcceptLoss(loss.members()).withSettleSeconds(settle.seconds());
+        }
+    }
+
+    /** The base class of commands that make the member temporarily unavailable. */
+    private abstract static class StoppingCommand extends OperationCommand {
+
+        @Option(names = "--allow-outage", description = "Accept an outage in a cluster of one or two members")
+        private boolean allowOutage;
+
+        @Option(names = "--dry-run", description = "Check the gates without changing anything")
+        private boolean dryRun;
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        @Override
+        OperationRequest request(OperationKind kind) throws CommandException {
+            return super.request(kind).withDryRun(dryRun).withAllowOutage(allowOutage);
+        }
+    }
+
+    @Command(
+            name = "restart",
+            description = {
+                "Restart the local member, with any command in between",
+                "Waits for the restart lock, checks the gates, transfers leadership, restarts"
+                        + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
+                "Refused if the other members would have no quorum. In a cluster of one or two members, use"
+                        + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
+                "With -- COMMAND, waits for its turn, stops the member, runs COMMAND on its host, and starts the member."
+                        + " etcd is also started if COMMAND fails or is interrupted; the exit status is then not 0. COMMAND gets the variables"
+                        + " MEMBER_NAME and MEMBER_HOST. With ssh:// hosts in --host, goes through them, leader last, and ends at the first failure."
+            },
+            footer = {
+                "  etcd-agentctl restart --dry-run",
+                "  etcd-agentctl restart --reason 'new certificates'",
+                "  etcd-agentctl restart --if-required",
+                "  etcd-agentctl restart -- apt-get -y upgrade",
+                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 restart -- sync",
+                "  etcd-agentctl restart --hook patch-host --reason 'security updates'",
+                "  etcd-agentctl restart --reboot --reason 'new kernel'"
+            })
+    public static final class RestartCommand extends StoppingCommand {
+
+        @Mixin
+        private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
+
+        @Mixin
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+        @Parameters(
+                paramLabel = "-- COMMAND",
+                hideParamSyntax = true,
+                description = "The command to run while etcd is stopped")
+        private List<String> command = new ArrayList<>();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRequest request = request(OperationKind.RESTART)
+                    .withHook(hook.name())
+                    .withIfRequired(hook.isRestartIfRequired())
+                    .withSettleSeconds(settle.seconds());
+            // "restart etcd" must not run etcd.
+            if (!command.equals(ctl.trailingArguments())) {
+                throw CommandException.usage(
+                        "Unexpected argument: '" + command.get(0) + "'. A command must follow --.");
+            }
+            if (command.isEmpty()) {
+                if (ctl.hosts().size() > 1) {
+                    throw CommandException.usage("With several hosts, add -- COMMAND, or use rolling-restart.");
+                }
+                return new OperationRunner(ctl).run(request);
+            }
+            if (request.hook() != null || request.ifRequired()) {
+                throw CommandException.usage("--hook, --reboot and --if-required cannot be used with a command.");
+            }
+            return new CommandRestart(ctl, request, command).run();
+        }
+    }
+
+    @Command(
+            name = "stop",
+            description = {
+                "Stop the local member for maintenance",
+                "Until you run 'start', no other member can be stopped, and 'etcd-agentctl health' shows the reason"
+                        + " on all nodes. If the host reboots, etcd may start automatically, but you must still run 'start' before another member can be restarted.",
+                "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
+                        + " its data. Re-enable it when you are done."
+            },
+            footer = {"  etcd-agentctl stop --dry-run", "  etcd-agentctl stop --reason 'memory upgrade'"})
+    public static final class StopCommand extends StoppingCommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            return new OperationRunner(ctl).run(request(OperationKind.STOP));
+        }
+    }
+
+    @Command(
+            name = "start",
+            description = {
+                "Start the local member after maintenance",
+                "Waits until the member is healthy, and fails on timeout. No other member is restarted until this"
+                        + " one is healthy. Also releases the lock of a reboot that did not take place."
+                        + " With a list in --host, starts all of them at once, as after an unfinished restore.",
+                "Refused if it is unsafe to start etcd: the data is missing, force-new-cluster is set, or the etcd version"
+                        + " is incompatible with the cluster. If the data is lost, run 'recover'"
+                        + " instead, which also"
+                        + " ends the maintenance."
+            },
+            footer = {"  etcd-agentctl start", "  etcd-agentctl start --settle 30s"})
+    public static final class StartCommand extends OperationCommand {
+
+        @Mixin
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            OperationRequest request = request(OperationKind.START).withSettleSeconds(settle.seconds());
+            if (ctl.hosts().size() == 1) {
+                return new OperationRunner(ctl).run(request);
+            }
+            new RebuildScreen(ctl, request.derive(OperationKind.REBUILD))
+                    .connect(Optional.empty())
+                    .releaseStoppedMembers();
+            return OperationRunner.runOnAll(ctl, request);
+        }
+    }
+
+    @Command(
+            name = "defragment",
+            description = {
+                "Shrink the database file by releasing unused space",
+                "The member is unresponsive while etcd rewrites the file, so the same lock and gates apply as for a"
+                        + " restart. To see how much space is unused, compare DB SIZE and IN USE in 'etcd-agentctl members'."
+            },
+            footer = {
+                "  etcd-agentctl defragment --dry-run",
+                "  etcd-agentctl defragment --cluster --reason 'after the cleanup'"
+            })
+    public static final class DefragmentCommand extends StoppingCommand {
+
+        @Option(names = "--cluster", description = "Defragment all members, one at a time")
+        private boolean cluster;
+
+        @Override
+        public boolean worksOnAnyMember() {
+            return cluster;
+        }
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRequest request = request(OperationKind.DEFRAGMENT);
+            if (!cluster) {
+                return new OperationRunner(ctl).run(request);
+            }
+            if (request.allowOutage() || request.overrides() != null) {
+                throw CommandException.usage("--allow-outage and --override cannot be used with --cluster.");
+            }
+            return RolloutCommands.start(
+                    ctl,
+                    RolloutRequest.of(RolloutKind.DEFRAGMENT)
+                            .withReason(reason.text())
+                            .withDryRun(request.dryRun()),
+                    yes.isSet(),
+                    false);
+        }
+    }
+
+    @Command(
+            name = "recover",
+            description = {
+                "Replace the local member if its data is lost or rolled back",
+                "The new member copies its data from the other members, and the old data is kept. This also works on"
+                        + " a new host whose etcd has the name and peer URL of the lost member. To check whether"
+                        + " recovery is needed, run 'etcd-agentctl health'.",
+                "The old member is removed permanently. Refused while the local member is responding (run 'stop' first),"
+                        + " while another member is unhealthy, or without quorum (see 'rebuild'). If"
+                        + " the member was stopped for maintenance, the recovery also ends the maintenance.",
+                "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss."
+            },
+            footer = {
+                "  etcd-agentctl recover --dry-run",
+                "  etcd-agentctl recover --reason 'restored from a disk snapshot'"
+            })
+    public static final class RecoverCommand extends ReplacingCommand {
+
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRequest request = request(OperationKind.RECOVER);
+            return new OperationRunner(ctl).runIfConfirmed(request, confirmation, RecoverCommand::confirmationPrompt);
+        }
+
+        private static String confirmationPrompt(OperationView plan) {
+            return "The old data will be moved aside, not deleted. Replace "
+                    + formatMember(plan.memberName(), plan.memberId()) + "?";
+        }
+    }
+
+    /** The base class of commands that create a new cluster. */
+    private abstract static class RebuildingCommand extends ReplacingCommand {
+
+        @Option(names = "--dry-run", description = "Show each member's data and the plan without changing anything")
+        private boolean dryRun;
+
+        @Mixin
+        @SuppressWarnings("unused") // Scripts may pass --yes, but only --accept-loss is consent.
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup, @Nullable String cluster)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRequest request =
+                    request(OperationKind.REBUILD).withBackup(backup).withDryRun(dryRun);
+            RebuildScreen screen = new RebuildScreen(ctl, request);
+            if (ctl.hosts().size() > 1) {
+                return screen.run(Optional.ofNullable(cluster));
+            }
+            if (cluster != null) {
+                throw CommandException.usage("--cluster needs a list in --host.");
+            }
+            OperationRunner runner = new OperationRunner(ctl);
+            List<NextStep> copy = screen.stepsToCopy();
+            SourceView source = copy.isEmpty()
+                    ? null
+                    : runner.runQuietly(request.withDryRun(true)).source();
+            if (source != null && source.revision() == 0) {
+                throw CommandException.refused(
+                        Notice.of(ctl.host().name() + " has no usable copy of that backup. Nothing was changed.")
+                                .withNext(copy),
+                        List.of());
+            }
+            // The agent refuses every rebuild without consent, and says whom to name.
+            return dryRun || request.acceptLoss() != null || !ctl.terminal().interactive()
+                    ? runner.run(request)
+                    : runner.runWithPrompt(request, plan -> "Rebuild the cluster?");
+        }
+    }
+
+    @Command(
+            name = "restore",
+            description = {
+                "Replace the cluster's data with a backup",
+                "All writes since the backup are lost, and the old data is kept aside. You must type the names of the"
+                        + " members whose data is given up, or pass them with --accept-loss.",
+                "With all hosts in --host, checks each of them, and restores and tests the backup while the cluster still"
+                        + " serves. Only then does it stop the members, start a new cluster, and join the other hosts."
+                        + " After an interruption, run it again.",
+                "On one host, makes that host the first member of a new cluster. Refused while other members have a quorum."
+            },
+            footer = {
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 backup list",
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 restore /srv/etcd.db",
+                "  etcd-agentctl restore etcd-20261123T030000Z-r41.db --dry-run"
+            })
+    public static final class RestoreCommand extends RebuildingCommand {
+
+        @Parameters(paramLabel = "BACKUP", description = "A name from 'backup list', or a path on one of the hosts")
+        private String backup = "";
+
+        @Option(
+                names = "--cluster",
+                paramLabel = "ID",
+                description = "With several hosts: give up this cluster although it was restored from the same backup")
+        private @Nullable String cluster;
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return rebuild(ctl, backup, cluster);
+        }
+    }
+
+    @Command(
+            name = "rebuild",
+            description = {
+                "Rebuild the cluster after a permanent loss of quorum",
+                "Makes this node the first member of a new cluster, using its own data. Writes that"
+                        + " are missing from that data are lost. Run this on one node only: the one with the"
+                        + " latest data. Then join the other nodes, one at a time, with the printed command."
+                        + " Their old data is kept. If no member has its data, see 'restore'.",
+                "Refused while a quorum of voters is running. You must type the names of the members whose data is given up, or pass them with --accept-loss.",
+                "With a list in --host, does all of that with one consent: compares the hosts' data, stops etcd, rebuilds on the best"
+                        + " source, and joins the others. After an interruption, run it again.",
+                "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
+                        + " the installed etcd is too old to support this."
+            },
+            footer = {
+                "  etcd-agentctl rebuild --dry-run",
+                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 rebuild"
+            })
+    public static final class RebuildCommand extends RebuildingCommand {
+
+        // These options are how 0.3.0 spelled a restore.
+        @Option(names = "--backup", hidden = true)
+        private @Nullable String backup;
+
+        @Option(names = "--cluster", hidden = true)
+        private @Nullable String cluster;
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return rebuild(ctl, backup, cluster);
+        }
+    }
+
+    @Command(
+            name = "operations",
+            description = {
+                "List this node's last 50 operations, or show one",
+                "The steps of an operation include the output of its hook, for those who may read it."
+            },
+            footer = {
+                "  etcd-agentctl operations",
+                "  etcd-agentctl operations 20261123-030000-0a1b2c3d",
+                "  etcd-agentctl operations --last-failed"
+            })
+    public static final class OperationsCommand implements Subcommand {
+
+        @Parameters(arity = "0..1", paramLabel = "ID", description = "The operation to show")
+        private @Nullable String id;
+
+        @Option(names = "--last-failed", description = "Show the latest operation that has failed")
+        private boolean lastFailed;
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            if (id == null && !lastFailed) {
+                return ctl.print(ctl.agent().operations(), OperationsCommand::format);
+            }
+            OperationView operation = id != null
+                    ? ctl.agent().operation(id)
+                    : findLastFailed(ctl.agent())
+                            .orElseThrow(() -> new CommandException(
+                                    ExitCode.FAILED, Notice.of("None of this node's last operations has failed.")));
+            OperationRunner runner = new OperationRunner(ctl);
+            runner.printResult(runner.follow(operation));
+            return ExitCode.OK;
+        }
+
+        private static Optional<OperationView> findLastFailed(AgentClient agent) throws AgentException {
+            return agent.operations().operations().stream()
+                    .filter(operation -> operation.state() == OperationState.FAILED)
+                    .findFirst();
+        }
+
+        private static List<String> format(OperationsView view) {
+            if (view.operations().isEmpty()) {
+                return List.of("No operations have run on this node.");
+            }
+            Table table = new Table("ID", "KIND", "STATE", "PHASE", "STARTED", "REQUESTED BY", "MESSAGE");
+            for (OperationView operation : view.operations()) {
+                table.addRow(
+                        operation.id(),
+                        operation.kind().wireName(),
+                        OperationRunner.color(operation.state())
+                                .apply(operation.state().wireName()),
+                        operation.phase().wireName(),
+                        operation.startedAt(),
+                        operation.requestedBy(),
+                        operation.notice() == null
+                                ? operation.message()
+                                : operation.notice().summary());
+            }
+            return table.lines();
+        }
+    }
+
+    @Command(
+            name = "cancel",
+            description = "Cancel an operation that has not stopped etcd yet",
+            footer = {"  etcd-agentctl operations", "  etcd-agentctl cancel 20261123-030000-0a1b2c3d"})
+    public static final class CancelCommand implements Subcommand {
+
+        @Parameters(paramLabel = "ID", description = "Operation ID, as shown by 'etcd-agentctl operations'")
+        private String id = "";
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            return ctl.print(
+                    ctl.agent().cancelOperation(id), operation -> OperationRunner.formatResult(operation, ctl.steps()));
+        }
+    }
+}

@@ -1,0 +1,430 @@
+package io.etcdagent.ctl.operate;
+
+import static io.etcdagent.ctl.core.CommandException.usage;
+
+import io.etcdagent.ctl.core.ClusterCommand;
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.EventFollower;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.RequestOptions;
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.LiveScreen;
+import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.EventStream;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** The commands for rollouts, in which the agents restart, upgrade or defragment the members one at a time. */
+public final class RolloutCommands {
+
+    private static final int MAX_OUTPUT_LINES = 10;
+
+    private RolloutCommands() {}
+
+    @Command(
+            name = "rolling-restart",
+            description = {
+                "Restart all members, or reboot their hosts, one at a time",
+                "The leader is restarted last. A failure pauses the rolling restart. The rollout runs on the agents,"
+                        + " so Ctrl-C does not stop it. Use 'rollout pause' or 'rollout abort' instead."
+                        + " --hook and --reboot require /etc/etcd-agent/cluster.key on every host.",
+                "Gates that can be overridden: preflight."
+            },
+            footer = {
+                "  etcd-agentctl rolling-restart --dry-run",
+                "  etcd-agentctl rolling-restart --reason 'new certificates'",
+                "  etcd-agentctl rolling-restart --if-required --yes",
+                "  etcd-agentctl rolling-restart --hook patch-host --reason 'security updates'",
+                "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
+            })
+    public static final class RollingRestartCommand implements ClusterCommand {
+
+        @Mixin
+        private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
+
+        @Option(
+                names = "--members",
+                paramLabel = "MEMBER[,MEMBER...]",
+                description = "Names or IDs of the members to restart (default: all voting members)")
+        private @Nullable String members;
+
+        @Mixin
+        private final StartOptions options = new StartOptions();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return options.start(
+                    ctl,
+                    RolloutRequest.of(RolloutKind.RESTART)
+                            .withHook(hook.name())
+                            .withIfRequired(hook.isRestartIfRequired())
+                            .withMembers(parseMembers()));
+        }
+
+        /** Returns the selected members, or null for all members. */
+        private @Nullable List<String> parseMembers() throws CommandException {
+            if (members == null) {
+                return null;
+            }
+            // Split manually, because picocli would parse a lone comma as an empty list, which selects all members.
+            List<String> names =
+                    Stream.of(members.split(",", -1)).map(String::strip).toList();
+            if (names.contains("")) {
+                throw usage("--members contains an empty name. Example: --members etcd-1,etcd-2");
+            }
+            return names;
+        }
+    }
+
+    @Command(
+            name = "upgrade",
+            description = {
+                "Upgrade etcd on all members, one at a time",
+                "Runs the preflight checks on every host and creates a backup before the upgrade starts. Members that"
+                        + " already run VERSION are skipped. A failure pauses the upgrade. Until the last member is"
+                        + " upgraded, you can roll back by running this command with the previous version. Requires"
+                        + " /etc/etcd-agent/cluster.key on every host.",
+                "Gates that can be overridden: preflight."
+            },
+            footer = {
+                "  etcd-agentctl upgrade 3.6.17 --hook install-etcd-archive --dry-run",
+                "  etcd-agentctl upgrade 3.5.16 --hook install-etcd-package"
+            })
+    public static final class UpgradeCommand implements ClusterCommand {
+
+        @Parameters(paramLabel = "VERSION", description = "The etcd release to run, such as 3.6.17")
+        private String version = "";
+
+        @Option(
+                names = "--hook",
+                paramLabel = "NAME",
+                required = true,
+                description =
+                        "The hook that installs etcd. It runs as root while etcd is stopped, with VERSION as its argument")
+        private String hook = "";
+
+        @Mixin
+        private final StartOptions options = new StartOptions();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return options.start(
+                    ctl,
+                    RolloutRequest.of(RolloutKind.UPGRADE)
+                            .withHook(hook)
+                            .withTargetVersion(version.replaceFirst("^v", "")));
+        }
+    }
+
+    /** The options that a rolling restart and an upgrade have in common. */
+    static final class StartOptions {
+
+        @Option(
+                names = "--window",
+                paramLabel = "WINDOW",
+                description =
+                        "Restart members only during this window, such as 'Sat 02:00-05:00 UTC', or '02:00-05:00' (daily,"
+                                + " local time). Remaining members wait for the next window")
+        private @Nullable String window;
+
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
+
+        @Option(names = "--detach", description = "Return as soon as the rollout has started")
+        private boolean detach;
+
+        @Mixin
+        private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
+
+        @Mixin
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+        @Mixin
+        private final RequestOptions.OverrideOption overrides = new RequestOptions.OverrideOption();
+
+        ExitCode start(EtcdAgentCtl ctl, RolloutRequest request)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            if (confirmation.isDryRun() && detach) {
+                throw usage("--detach and --dry-run cannot be used together.");
+            }
+            RolloutRequest complete = request.withReason(reason.text())
+                    .withSettleSeconds(settle.seconds())
+                    .withDryRun(confirmation.isDryRun())
+                    .withOverrides(overrides.gates(reason))
+                    .withWindow(window);
+            return RolloutCommands.start(ctl, complete, confirmation.isConfirmed(), detach);
+        }
+    }
+
+    @Command(
+            name = "rollout",
+            synopsisSubcommandLabel = "[status|watch|pause|resume|abort|history]",
+            description = {
+                "Watch or control a cluster-wide operation",
+                "A rollout is a rolling restart, an upgrade or a defragmentation of all members. These commands work on any node."
+            },
+            footer = {"  etcd-agentctl rollout", "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'"})
+    public static class RolloutCommand implements ClusterCommand {
+
+        public static CommandLine commandLine() {
+            return new CommandLine(new RolloutCommand())
+                    .addSubcommand(new RolloutStatusCommand())
+                    .addSubcommand(new RolloutWatchCommand())
+                    .addSubcommand(new RolloutPauseCommand())
+                    .addSubcommand(new RolloutResumeCommand())
+                    .addSubcommand(new RolloutAbortCommand())
+                    .addSubcommand(new RolloutHistoryCommand());
+        }
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            return show(ctl, ctl.agent().rollout());
+        }
+    }
+
+    @Command(
+            name = "status",
+            description = "Show the current or latest rollout",
+            footer = "  etcd-agentctl rollout status")
+    static final class RolloutStatusCommand extends RolloutCommand {}
+
+    @Command(
+            name = "watch",
+            description = {
+                "Follow the rollout until it finishes or is paused",
+                "The exit status is 0 only if the rollout succeeded."
+            },
+            footer = "  etcd-agentctl rollout watch")
+    static final class RolloutWatchCommand implements ClusterCommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            return watch(ctl, ctl.agent().rollout());
+        }
+    }
+
+    /**
+     * The base class of commands that change a rollout. Sends the rollout ID, so that a newer rollout is never changed
+     * by accident.
+     */
+    abstract static class RolloutChangeCommand implements ClusterCommand {
+
+        @Mixin
+        private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
+
+        @Mixin
+        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            AgentClient agent = ctl.agent();
+            String rolloutId = agent.rollout().id();
+            return show(ctl, change(agent, new RolloutChangeRequest(rolloutId, reason.text())));
+        }
+
+        abstract RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException;
+    }
+
+    @Command(
+            name = "pause",
+            description = "Pause the rollout after the current member has finished",
+            footer = "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'")
+    static final class RolloutPauseCommand extends RolloutChangeCommand {
+
+        @Override
+        RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException {
+            return agent.pauseRollout(request);
+        }
+    }
+
+    @Command(
+            name = "resume",
+            description = "Resume a paused rollout and retry failed members",
+            footer = "  etcd-agentctl rollout resume")
+    static final class RolloutResumeCommand extends RolloutChangeCommand {
+
+        @Override
+        RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException {
+            return agent.resumeRollout(request);
+        }
+    }
+
+    @Command(
+            name = "abort",
+            description = "Abort the rollout after the current member has finished",
+            footer = "  etcd-agentctl rollout abort --reason 'wrong certificates'")
+    static final class RolloutAbortCommand extends RolloutChangeCommand {
+
+        @Override
+        RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException {
+            return agent.abortRollout(request);
+        }
+    }
+
+    @Command(
+            name = "history",
+            description = "List the last 10 rollouts, latest first",
+            footer = "  etcd-agentctl rollout history")
+    static final class RolloutHistoryCommand implements ClusterCommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            return ctl.print(ctl.agent().rollouts(), history -> RolloutFormatter.formatHistory(history, ctl.now()));
+        }
+    }
+
+    private static ExitCode show(EtcdAgentCtl ctl, RolloutView rollout) {
+        return ctl.print(rollout, view -> RolloutFormatter.format(view, ctl.now(), true, ctl.steps()));
+    }
+
+    /**
+     * Starts a rollout and watches it. Shows the plan and asks for confirmation first, unless {@code confirmed} is set.
+     * A dry run only shows the plan.
+     */
+    static ExitCode start(EtcdAgentCtl ctl, RolloutRequest request, boolean confirmed, boolean detach)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        if (request.dryRun()) {
+            return showPlan(ctl, request, /* prompting= */ false);
+        }
+        if (!confirmed) {
+            ctl.requireInteractive();
+            if (showPlan(ctl, request.withDryRun(true), /* prompting= */ true) != ExitCode.OK) {
+                return ExitCode.REFUSED;
+            }
+            if (!ctl.terminal().confirm("Start the rollout?")) {
+                return ctl.reportNotConfirmed();
+            }
+        }
+        RolloutView initialState = submit(ctl, request);
+        return detach ? show(ctl, initialState) : watch(ctl, initialState);
+    }
+
+    private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request, boolean prompting)
+            throws AgentException, CommandException {
+        RolloutView plan = submit(ctl, request);
+        ctl.print(plan, view -> RolloutFormatter.format(view, ctl.now(), !prompting, ctl.steps()));
+        return plan.gates().stream().allMatch(GateView::passed) ? ExitCode.OK : ExitCode.REFUSED;
+    }
+
+    private static RolloutView submit(EtcdAgentCtl ctl, RolloutRequest request)
+            throws AgentException, CommandException {
+        return ctl.request(
+                agent -> agent.startRollout(request, UUID.randomUUID().toString()));
+    }
+
+    /** Shows the progress of a rollout until it finishes or is paused. */
+    private static ExitCode watch(EtcdAgentCtl ctl, RolloutView initialState)
+            throws AgentException, CommandException, InterruptedException {
+        Terminal terminal = ctl.terminal();
+        RolloutView result;
+        if (ctl.isJson()) {
+            result =
+                    follow(ctl, initialState, rollout -> terminal.print(ctl.toJsonLine(rollout)), terminal::printError);
+        } else if (terminal.tty()) {
+            // One line per member, redrawn in place.
+            try (LiveScreen screen = new LiveScreen(terminal)) {
+                result = follow(
+                        ctl,
+                        initialState,
+                        rollout -> screen.show(() -> RolloutFormatter.formatFrame(rollout, ctl.now())),
+                        message -> screen.showNotice(Color.YELLOW.apply(message)));
+            }
+        } else {
+            AtomicReference<@Nullable RolloutView> previous = new AtomicReference<>();
+            result = follow(
+                    ctl,
+                    initialState,
+                    rollout -> terminal.print(
+                            RolloutFormatter.formatChanges(previous.getAndSet(rollout), rollout, ctl.now())),
+                    terminal::printError);
+        }
+        if (!result.id().equals(initialState.id())) {
+            throw new CommandException(
+                    ExitCode.FAILED,
+                    Notice.of("Rollout " + initialState.id() + " has finished and was replaced by " + result.id() + ".")
+                            .withNext(NextStep.here("To see its result", Show.ROLLOUT_HISTORY)));
+        }
+        if (!ctl.isJson()) {
+            printHookOutput(ctl, result);
+            terminal.print(RolloutFormatter.formatResult(result, ctl.steps()));
+        }
+        return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
+    }
+
+    /** Prints the hook's output for each failed member. Only its agent has that, and decides who may read it. */
+    private static void printHookOutput(EtcdAgentCtl ctl, RolloutView rollout) throws CommandException {
+        for (RolloutMemberView member : rollout.hook() == null
+                ? List.<RolloutMemberView>of()
+                : rollout.membersInState(RolloutMemberState.FAILED)) {
+            AgentClient agent =
+                    ctl.steps().find(member.name()).orElse(ctl.host()).client();
+            try {
+                Optional<OperationView> operation = agent.operations().operations().stream()
+                        .findFirst()
+                        .filter(latest -> latest.state() == OperationState.FAILED
+                                && latest.memberId().equals(member.id()));
+                if (operation.isPresent()) {
+                    ctl.terminal().print(readOutput(agent, operation.get()));
+                }
+            } catch (AgentException e) {
+                ctl.terminal().printError("Cannot read the output of the hook: " + e.getMessage());
+            }
+        }
+    }
+
+    private static List<String> readOutput(AgentClient agent, OperationView operation) throws AgentException {
+        List<String> lines = new ArrayList<>();
+        try (EventStream<OperationEvent> events = agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT)) {
+            for (Optional<OperationEvent> event = events.next(); event.isPresent(); event = events.next()) {
+                event.map(OperationEvent::output).ifPresent(line -> lines.add("    " + line));
+            }
+        }
+        return lines.subList(Math.max(0, lines.size() - MAX_OUTPUT_LINES), lines.size());
+    }
+
+    private static RolloutView follow(
+            EtcdAgentCtl ctl, RolloutView initialState, Consumer<RolloutView> listener, Consumer<String> statusListener)
+            throws AgentException, CommandException, InterruptedException {
+        AgentClient agent = ctl.agent();
+        Notice interruptNotice = new Notice(
+                "The rollout continues in the background.", List.of(), RolloutFormatter.controlSteps(initialState));
+        return new EventFollower<RolloutView>(
+                        () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
+                        rollout -> rollout.isIdle() || !rollout.id().equals(initialState.id()),
+                        statusListener,
+                        EventFollower.RECONNECT_TIMEOUT,
+                        ctl.steps())
+                .follow(ctl.terminal(), interruptNotice, listener);
+    }
+}

@@ -1,0 +1,481 @@
+package io.etcdagent.ctl.operate;
+
+import static io.etcdagent.ctl.terminal.Text.formatMember;
+import static io.etcdagent.ctl.terminal.Text.prefixed;
+
+import io.etcdagent.ctl.core.FollowUpCommand;
+import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.core.RemoteSteps;
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.ctl.terminal.Text;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Action.StartRollout;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
+import io.etcdagent.protocol.RolloutsView;
+import java.math.BigDecimal;
+import java.time.Instant;
+import java.time.format.DateTimeParseException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Formats the state, progress and result of a rollout. */
+public final class RolloutFormatter {
+
+    private RolloutFormatter() {}
+
+    /** Formats a rollout or a plan in full. */
+    static List<String> format(RolloutView rollout, Instant now, boolean withPassedGates, RemoteSteps remote) {
+        List<String> lines = new ArrayList<>(formatSummary(rollout));
+        if (rollout.state() != RolloutState.PLANNED) {
+            lines.add("  " + formatRequest(rollout));
+        }
+        lines.addAll(formatUpgrade(rollout));
+        lines.addAll(formatMembers(rollout, now));
+        List<String> gates = withPassedGates
+                ? NoticeLayout.formatAllGates(rollout.gates())
+                : NoticeLayout.formatFailedGates(rollout.gates());
+        if (!gates.isEmpty()) {
+            lines.add("Gates" + (rollout.upgrade() == null ? " on this node" : "")
+                    + " (each member checks them again before it is stopped):");
+            lines.addAll(gates);
+        }
+        lines.addAll(formatFooter(rollout, remote));
+        return lines;
+    }
+
+    /** Formats the state and progress of a rollout, without its members. */
+    public static List<String> formatSummary(RolloutView rollout) {
+        Notice notice = Objects.requireNonNullElse(
+                rollout.notice(),
+                Notice.of(formatTitle(rollout) + ": " + rollout.state().wireName()));
+        boolean failuresExplained = isPausedByExplainedFailures(rollout);
+        String headline = failuresExplained ? formatTitle(rollout) + " was paused automatically." : notice.summary();
+        Notice summary = new Notice(headline, notice.details(), List.of());
+        // The summary of a successful rollout already includes the counts.
+        if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
+            summary = summary.withDetail(failuresExplained ? formatSucceeded(rollout) : formatProgress(rollout));
+        }
+        return NoticeLayout.format(summary, color(rollout.state()));
+    }
+
+    /** Returns whether the rollout was paused by failed operations, whose results in its notice name the members. */
+    private static boolean isPausedByExplainedFailures(RolloutView rollout) {
+        RolloutPause pause = rollout.pause();
+        List<RolloutMemberView> failed = rollout.membersInState(RolloutMemberState.FAILED);
+        return pause != null
+                && hasFailureDetails(rollout)
+                && !failed.isEmpty()
+                && failed.stream().allMatch(member -> hasRunBefore(member, pause));
+    }
+
+    /** Returns whether the member's operation got past its gates, and had ended when the rollout was paused. */
+    private static boolean hasRunBefore(RolloutMemberView member, RolloutPause pause) {
+        String endedAt = member.endedAt();
+        if (endedAt == null || member.phase() == Phase.QUEUE || member.phase() == Phase.CHECK) {
+            return false;
+        }
+        try {
+            return !Instant.parse(endedAt).isAfter(Instant.parse(pause.since()));
+        } catch (DateTimeParseException e) {
+            return false;
+        }
+    }
+
+    /**
+     * Formats the part of the screen that is redrawn while a rollout is watched. Omits the summary once the rollout is
+     * idle, because {@link #formatResult} prints it.
+     */
+    static List<String> formatFrame(RolloutView rollout, Instant now) {
+        List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(formatTitle(rollout)) : formatSummary(rollout));
+        lines.addAll(formatUpgrade(rollout));
+        lines.addAll(formatMembers(rollout, now));
+        return lines;
+    }
+
+    /**
+     * Formats the changes since the previous state, for output that is not a terminal. A line is printed when a
+     * member's operation starts, when its blocking gates change, and when it finishes.
+     *
+     * @param previous the previous state, or null to print the title first
+     */
+    static List<String> formatChanges(@Nullable RolloutView previous, RolloutView rollout, Instant now) {
+        List<String> lines = new ArrayList<>();
+        if (previous == null) {
+            lines.add(formatTitle(rollout));
+            lines.add("  " + formatRequest(rollout));
+        } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
+            lines.addAll(formatSummary(rollout));
+        }
+        List<String> shown = previous == null ? List.of() : formatUpgrade(previous);
+        formatUpgrade(rollout).stream().filter(line -> !shown.contains(line)).forEach(lines::add);
+        for (RolloutMemberView member : rollout.members()) {
+            MemberProgress previousProgress = Stream.ofNullable(previous)
+                    .flatMap(candidate -> candidate.members().stream())
+                    .filter(candidate -> candidate.id().equals(member.id()))
+                    .findFirst()
+                    .map(MemberProgress::of)
+                    .orElse(new MemberProgress(RolloutMemberState.PENDING, List.of()));
+            if (!previousProgress.equals(MemberProgress.of(member))) {
+                lines.add(formatChange(rollout, member, now));
+            }
+        }
+        return lines;
+    }
+
+    /**
+     * The part of a member's state whose changes are printed.
+     *
+     * @param blockers the gates that block the stop. Start gates are excluded, because they always fail briefly
+     */
+    private record MemberProgress(RolloutMemberState state, List<String> blockers) {
+
+        static MemberProgress of(RolloutMemberView member) {
+            boolean checking = member.state() == RolloutMemberState.RUNNING && member.phase() == Phase.CHECK;
+            return new MemberProgress(
+                    member.state(),
+                    member.gates().stream()
+                            .filter(gate -> checking && !gate.passed())
+                            .map(GateView::name)
+                            .toList());
+        }
+    }
+
+    private static String formatChange(RolloutView rollout, RolloutMemberView member, Instant now) {
+        RolloutKind kind = rollout.kind();
+        boolean running = member.state() == RolloutMemberState.RUNNING;
+        String action = switch (member.state()) {
+            case RUNNING -> kind.presentParticiple() + (rollout.ifRequired() ? " if required" : "");
+            case SUCCEEDED -> kind.pastParticiple();
+            case PENDING, FAILED, SKIPPED -> member.state().wireName();
+        };
+        String elapsed = running ? "" : formatElapsed(member, now);
+        // A failure pauses the rollout. The cause is then printed with the result.
+        boolean aboutToPause = member.state() == RolloutMemberState.FAILED && rollout.state() == RolloutState.RUNNING;
+        boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
+        return "  " + formatSymbol(member.state()) + ' ' + formatMemberName(member) + ' ' + action
+                + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
+                + (running ? formatPointOfNoReturn(rollout, member) : "")
+                + (showDetail ? prefixed(": ", formatDetail(rollout, member)) : "");
+    }
+
+    private static String formatPointOfNoReturn(RolloutView rollout, RolloutMemberView member) {
+        return rollout.isPointOfNoReturn(member) ? " [point of no return]" : "";
+    }
+
+    /** Formats the version, the notes and the backup of an upgrade. Returns no lines for any other rollout. */
+    private static List<String> formatUpgrade(RolloutView rollout) {
+        UpgradeView upgrade = rollout.upgrade();
+        if (upgrade == null) {
+            return List.of();
+        }
+        List<String> lines = new ArrayList<>();
+        lines.add("Target version: " + upgrade.targetVersion());
+        // Upgrade notes describe precautions, so print them before the progress.
+        if (rollout.state() != RolloutState.SUCCEEDED) {
+            lines.addAll(formatNotes(rollout));
+        }
+        UpgradeBackup backup = upgrade.backup();
+        if (backup != null) {
+            lines.add("Backup on " + NextStep.sanitizeName(backup.memberName()) + ": "
+                    + Objects.requireNonNullElse(
+                            backup.file(), rollout.state() == RolloutState.RUNNING ? "in progress" : "not finished"));
+        } else if (rollout.state() == RolloutState.PLANNED
+                && !rollout.membersInState(RolloutMemberState.PENDING).isEmpty()) {
+            lines.add("The first member creates a backup before it is stopped.");
+        }
+        return NoticeLayout.indent(lines);
+    }
+
+    private static List<String> formatNotes(RolloutView rollout) {
+        return rollout.notes().stream().map(note -> "Note: " + note).toList();
+    }
+
+    /** Formats the result of a watched rollout. */
+    static List<String> formatResult(RolloutView rollout, RemoteSteps remote) {
+        List<String> lines = new ArrayList<>(formatSummary(rollout));
+        lines.addAll(formatFooter(rollout, remote));
+        return lines;
+    }
+
+    static List<String> formatHistory(RolloutsView history, Instant now) {
+        if (history.rollouts().isEmpty()) {
+            return List.of("No rollouts have run in this cluster.");
+        }
+        Table table = new Table("ID", "KIND", "STATE", "PROGRESS", "REQUESTED BY", "STARTED", "DURATION", "REASON");
+        for (RolloutView rollout : history.rollouts()) {
+            table.addRow(
+                    rollout.id(),
+                    rollout.kind().wireName(),
+                    color(rollout.state()).apply(rollout.state().wireName()),
+                    formatProgress(rollout),
+                    rollout.requestedBy(),
+                    rollout.createdAt(),
+                    Text.elapsed(rollout.createdAt(), rollout.endedAt(), now)
+                            .map(Text::formatDuration)
+                            .orElse("-"),
+                    rollout.reason());
+        }
+        return table.lines();
+    }
+
+    /** Returns a string such as {@code 1 of 3 members restarted, 1 failed}. The total excludes skipped members. */
+    private static String formatProgress(RolloutView rollout) {
+        int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
+        int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
+        boolean ended = rollout.state() == RolloutState.FAILED || rollout.state() == RolloutState.ABORTED;
+        int remaining =
+                ended ? rollout.membersInState(RolloutMemberState.PENDING).size() : 0;
+        return formatSucceeded(rollout)
+                + (failed == 0 ? "" : ", " + failed + " failed")
+                + (skipped == 0 ? "" : ", " + skipped + " skipped")
+                + (remaining == 0 ? "" : ", " + remaining + " not attempted");
+    }
+
+    private static String formatSucceeded(RolloutView rollout) {
+        int total = rollout.members().size()
+                - rollout.membersInState(RolloutMemberState.SKIPPED).size();
+        return rollout.membersInState(RolloutMemberState.SUCCEEDED).size() + " of " + total
+                + (total == 1 ? " member " : " members ") + rollout.kind().pastParticiple();
+    }
+
+    private static String formatTitle(RolloutView rollout) {
+        return rollout.kind().displayName() + ' ' + rollout.id();
+    }
+
+    /** Returns whether the rollout's notice already explains why its members failed. */
+    private static boolean hasFailureDetails(RolloutView rollout) {
+        RolloutPause pause = rollout.pause();
+        boolean pausedAutomatically = pause != null && pause.pausedBy() == null;
+        return rollout.notice() != null && (pausedAutomatically || rollout.state() == RolloutState.FAILED);
+    }
+
+    private static String formatRequest(RolloutView rollout) {
+        String options = formatHookOption(rollout.hook())
+                + (rollout.ifRequired() ? " --if-required" : "")
+                + (rollout.overrides() == null ? "" : " --override " + String.join(",", rollout.overrides()));
+        return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
+                + prefixed(", reason: ", rollout.reason());
+    }
+
+    private static String formatHookOption(@Nullable String hook) {
+        if (!OperationRequest.isRebootHook(hook)) {
+            return prefixed(" --hook ", hook);
+        }
+        return OperationRequest.REBOOT.equals(hook) ? " --reboot" : " --reboot --if-required";
+    }
+
+    private static List<String> formatMembers(RolloutView rollout, Instant now) {
+        Table table = new Table();
+        for (RolloutMemberView member : rollout.members()) {
+            Phase phase = member.phase();
+            String status = phase != null && member.state() == RolloutMemberState.RUNNING
+                    ? phase.wireName()
+                    : member.state().wireName();
+            table.addRow(
+                    formatSymbol(member.state()),
+                    member.name(),
+                    member.id(),
+                    color(member.state()).apply(status),
+                    formatElapsed(member, now),
+                    (formatDetail(rollout, member) + formatPointOfNoReturn(rollout, member)).strip());
+        }
+        return NoticeLayout.indent(table.lines());
+    }
+
+    /** Returns how long the member's operation took, or has taken so far. */
+    private static String formatElapsed(RolloutMemberView member, Instant now) {
+        if (member.state() == RolloutMemberState.SKIPPED) {
+            return "";
+        }
+        return Text.elapsed(member.startedAt(), member.endedAt(), now)
+                .map(Text::formatDuration)
+                .orElse("");
+    }
+
+    /**
+     * Returns the member's message. For a member that succeeded, returns the space freed by defragmentation, if any.
+     */
+    private static String formatDetail(RolloutView rollout, RolloutMemberView member) {
+        if (member.state() == RolloutMemberState.FAILED && hasFailureDetails(rollout)) {
+            return "";
+        }
+        if (member.state() != RolloutMemberState.SUCCEEDED) {
+            return member.message();
+        }
+        DbSizeChange dbSize = member.dbSize();
+        return dbSize == null ? "" : describeFreedSpace(dbSize);
+    }
+
+    /** Returns a string such as {@code freed 12.3 MiB (40.1 MiB -> 27.8 MiB)}. */
+    private static String describeFreedSpace(DbSizeChange dbSize) {
+        long bytes = dbSize.bytesBefore() - dbSize.bytesAfter();
+        // Defragmentation can slightly enlarge a file that has no free pages.
+        return "freed " + (bytes > 0 ? FileSize.format(bytes) : "nothing") + " ("
+                + FileSize.format(dbSize.bytesBefore()) + " -> " + FileSize.format(dbSize.bytesAfter()) + ')';
+    }
+
+    /** Formats the notes, the failed gates and suggested steps of failed members, and the next commands. */
+    private static List<String> formatFooter(RolloutView rollout, RemoteSteps remote) {
+        List<String> lines = new ArrayList<>();
+        List<NextStep> steps = new ArrayList<>(NoticeLayout.remedySteps(rollout.gates()));
+        Notice notice = rollout.notice();
+        if (notice != null) {
+            steps.addAll(notice.next());
+        }
+        if (rollout.upgrade() == null) {
+            lines.addAll(formatNotes(rollout));
+        }
+        for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
+            List<String> gates = NoticeLayout.formatFailedGates(member.gates());
+            if (!gates.isEmpty() && !hasFailureDetails(rollout)) {
+                lines.add(Color.RED.apply("Failed gates on " + formatMemberName(member) + ':'));
+                lines.addAll(gates);
+            }
+            List<NextStep> memberSteps = NoticeLayout.remedySteps(member.gates());
+            if (!memberSteps.isEmpty() && !hasFailureDetails(rollout)) {
+                lines.add("Suggested steps on " + formatMemberName(member) + ':');
+                lines.addAll(NoticeLayout.indent(
+                        memberSteps.stream().map(NextStep::text).distinct().toList()));
+            }
+        }
+        if (rollout.hook() != null) {
+            rollout.membersInState(RolloutMemberState.FAILED).stream()
+                    .filter(member -> member.gates().stream().allMatch(GateView::passed))
+                    .forEach(member ->
+                            steps.add(NextStep.here("To see its steps and the hook's output", Show.LAST_FAILURE)
+                                    .on(member.name())));
+        }
+        steps.addAll(nextSteps(rollout, remote));
+        lines.addAll(NoticeLayout.formatNextSteps(remote.apply(steps)));
+        return lines;
+    }
+
+    /** Returns the commands to watch a rollout and, if it is running, to pause it. */
+    static List<NextStep> controlSteps(RolloutView rollout) {
+        NextStep watch = NextStep.here("To watch it", Show.ROLLOUT_PROGRESS);
+        return rollout.state() == RolloutState.RUNNING
+                ? List.of(watch, NextStep.here("To pause it", Call.of(Call.Kind.PAUSE_ROLLOUT)))
+                : List.of(watch);
+    }
+
+    private static List<NextStep> nextSteps(RolloutView rollout, RemoteSteps remote) {
+        List<RolloutMemberView> failed = rollout.membersInState(RolloutMemberState.FAILED);
+        return switch (rollout.state()) {
+            case RUNNING -> controlSteps(rollout);
+            case PAUSED ->
+                List.of(
+                        NextStep.here(
+                                failed.isEmpty()
+                                        ? "To continue"
+                                        : "To retry " + formatMemberNames(failed) + " and continue",
+                                Call.of(Call.Kind.RESUME_ROLLOUT)),
+                        NextStep.here("To abort", Call.of(Call.Kind.ABORT_ROLLOUT)));
+            case FAILED, ABORTED -> {
+                UpgradeView upgrade = rollout.upgrade();
+                if (upgrade != null) {
+                    yield List.of(NextStep.forUnit(
+                            Place.HERE,
+                            "To plan the upgrade of the remaining members",
+                            StartRollout.upgrade(
+                                    upgrade.targetVersion(),
+                                    Objects.requireNonNullElse(rollout.hook(), "HOOK"),
+                                    true)));
+                }
+                // Use IDs, because a name may contain any character, including a comma.
+                String remaining = Stream.concat(
+                                failed.stream(), rollout.membersInState(RolloutMemberState.PENDING).stream())
+                        .map(RolloutMemberView::id)
+                        .collect(Collectors.joining(","));
+                yield remaining.isEmpty() || rollout.kind() != RolloutKind.RESTART
+                        ? List.of()
+                        : List.of(NextStep.forCaller(
+                                "To plan a rollout for the remaining members",
+                                buildRetryCommand(rollout, remaining, remote)
+                                        .addFlag("--dry-run")
+                                        .toString()));
+            }
+            case SUCCEEDED, PLANNED -> List.of();
+        };
+    }
+
+    /** Returns the command that repeats a rolling restart for the given members. */
+    private static FollowUpCommand buildRetryCommand(RolloutView rollout, String members, RemoteSteps remote) {
+        FollowUpCommand command = new FollowUpCommand(remote.command(List.of(remote.origin()), "rolling-restart"))
+                .addOption("--members", members);
+        if (!OperationRequest.isRebootHook(rollout.hook())) {
+            command.addOption("--hook", rollout.hook());
+        } else if (OperationRequest.REBOOT.equals(rollout.hook())) {
+            command.addFlag("--reboot");
+        } else {
+            command.addFlag("--reboot").addFlag("--if-required");
+        }
+        if (rollout.ifRequired()) {
+            command.addFlag("--if-required");
+        }
+        if (rollout.settleMillis() != OperationRequest.settleTime(null).toMillis()) {
+            command.addOption(
+                    "--settle",
+                    BigDecimal.valueOf(rollout.settleMillis(), 3)
+                                    .stripTrailingZeros()
+                                    .toPlainString() + "s");
+        }
+        return command.addOption("--window", rollout.window()).addOption("--reason", rollout.reason());
+    }
+
+    private static String formatMemberName(RolloutMemberView member) {
+        return formatMember(NextStep.sanitizeName(member.name()), member.id());
+    }
+
+    private static String formatMemberNames(List<RolloutMemberView> members) {
+        return members.stream().map(RolloutFormatter::formatMemberName).collect(Collectors.joining(", "));
+    }
+
+    private static String formatSymbol(RolloutMemberState state) {
+        String symbol = switch (state) {
+            case PENDING -> ".";
+            case RUNNING -> ">";
+            case SUCCEEDED -> "+";
+            case FAILED -> "x";
+            case SKIPPED -> "-";
+        };
+        return color(state).apply(symbol);
+    }
+
+    private static Color color(RolloutMemberState state) {
+        return switch (state) {
+            case PENDING, SKIPPED -> Color.FAINT;
+            case RUNNING -> Color.YELLOW;
+            case SUCCEEDED -> Color.GREEN;
+            case FAILED -> Color.RED;
+        };
+    }
+
+    private static Color color(RolloutState state) {
+        return switch (state) {
+            case PLANNED, RUNNING -> Color.PLAIN;
+            case PAUSED, FAILED, ABORTED -> Color.RED;
+            case SUCCEEDED -> Color.GREEN;
+        };
+    }
+}

@@ -1,0 +1,293 @@
+package io.etcdagent.daemon.etcd.grpc;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnknownFieldSet;
+import io.etcd.jetcd.api.ResponseHeader;
+import io.etcd.jetcd.api.WatchCreateRequest;
+import io.etcd.jetcd.api.WatchGrpc;
+import io.etcd.jetcd.api.WatchRequest;
+import io.etcd.jetcd.api.WatchResponse;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.Watch;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchListener;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchStream;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.KeyPage;
+import io.etcdagent.daemon.etcd.client.RawMarshaller;
+import io.etcdagent.daemon.etcd.client.WatchBatch;
+import io.etcdagent.daemon.etcd.grpc.Credentials.RequiredPermission;
+import io.etcdagent.daemon.etcd.grpc.RpcInvoker.BlockingRead;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.grpc.CallOptions;
+import io.grpc.Channel;
+import io.grpc.ClientCall;
+import io.grpc.ClientInterceptors;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import io.grpc.StatusRuntimeException;
+import io.grpc.stub.BlockingClientCall;
+import io.grpc.stub.ClientCalls;
+import io.grpc.stub.MetadataUtils;
+import io.grpc.stub.StreamObserver;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+
+/** A watch on a dedicated gRPC stream, so that canceling the stream also removes the watcher on the server. */
+final class EtcdWatch {
+
+    /** How long the login for an asynchronous watch may take. The watch itself never times out. */
+    private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
+
+    /** The most keys passed to a listener at once. It bounds memory use: deleting a prefix yields an event per key. */
+    private static final int MAX_KEYS_PER_CALLBACK = 256;
+
+    private static final WatchResponse END_OF_STREAM = WatchResponse.newBuilder()
+            .setCancelReason("stream closed by the server")
+            .build();
+
+    /**
+     * Sets {@code WatchCreateRequest.fragment}, which was added in etcd 3.4 but is missing from jetcd's generated
+     * classes. It is sent as an unknown field, which has the same wire format. Older servers ignore it.
+     */
+    private static final UnknownFieldSet FRAGMENT = UnknownFieldSet.newBuilder()
+            .addField(8, UnknownFieldSet.Field.newBuilder().addVarint(1).build())
+            .build();
+
+    /**
+     * Limits the response size. With fragmentation, etcd exceeds the limit only if it is older than 3.4 or {@code
+     * --max-request-bytes} is above the default of 1.5 MiB.
+     */
+    private static final CallOptions OPTIONS = CallOptions.DEFAULT.withMaxInboundMessageSize(2 << 20);
+
+    private static final MethodDescriptor<WatchRequest, WatchBatch> METHOD =
+            RawMarshaller.method(WatchGrpc.getWatchMethod(), WatchBatch::new);
+
+    private final RpcInvoker invoker;
+    private final String action;
+    private final RequiredPermission permission;
+    private final WatchRequest request;
+    private final @Nullable String token;
+    private final Channel channel;
+
+    /**
+     * Prepares the request, and logs in if necessary.
+     *
+     * @param action the name of the call in error messages
+     */
+    private EtcdWatch(
+            RpcInvoker invoker,
+            String action,
+            RequiredPermission permission,
+            byte[] prefix,
+            long fromRevision,
+            Deadline loginDeadline)
+            throws EtcdException {
+        this.invoker = invoker;
+        this.action = action;
+        this.permission = permission;
+        this.request = WatchRequest.newBuilder()
+                .setCreateRequest(WatchCreateRequest.newBuilder()
+                        .setKey(ByteString.copyFrom(prefix))
+                        .setRangeEnd(ByteString.copyFrom(KeyPage.prefixEnd(prefix)))
+                        .setStartRevision(fromRevision)
+                        .setProgressNotify(true)
+                        .setUnknownFields(FRAGMENT))
+                .build();
+        // This header makes etcd close the stream when the member loses its leader (clientv3.WithRequireLeader).
+        // Otherwise, a watch on a partitioned member would hang indefinitely.
+        Metadata headers = new Metadata();
+        headers.put(Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER), "true");
+        try {
+            this.token = invoker.tokenForStream(loginDeadline);
+            this.channel = ClientInterceptors.intercept(
+                    invoker.channel(token), MetadataUtils.newAttachHeadersInterceptor(headers));
+        } catch (StatusRuntimeException e) {
+            throw invoker.errors().map(action, permission, Optional.empty(), e);
+        }
+    }
+
+    /** Implements {@code EtcdConnection.watch}. */
+    static Watch listen(RpcInvoker invoker, String prefix, WatchListener listener) {
+        String action = "watch on " + prefix;
+        try {
+            byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
+            Deadline loginDeadline = Deadline.after(LOGIN_TIMEOUT, System::nanoTime);
+            EtcdWatch watch =
+                    new EtcdWatch(invoker, action, RequiredPermission.AGENT_KEYS, prefixBytes, 0, loginDeadline);
+            AsyncWatch asyncWatch = watch.new AsyncWatch(listener);
+            ClientCalls.asyncBidiStreamingCall(asyncWatch.call, asyncWatch).onNext(watch.request);
+            return asyncWatch;
+        } catch (EtcdException e) {
+            listener.onError(e);
+            return () -> {};
+        }
+    }
+
+    /** Implements {@code EtcdConnection.openWatchStream}. */
+    static WatchStream read(RpcInvoker invoker, byte[] prefix, long fromRevision, Duration timeout)
+            throws EtcdException {
+        Deadline deadline = Deadline.after(timeout, System::nanoTime);
+        EtcdWatch watch = new EtcdWatch(invoker, "watch", RequiredPermission.USER_DATA, prefix, fromRevision, deadline);
+        BlockingClientCall<WatchRequest, WatchBatch> call =
+                ClientCalls.blockingBidiStreamingCall(watch.channel, METHOD, OPTIONS);
+        try {
+            WatchBatch firstBatch = watch.readBatch(() -> {
+                // Blocks until the channel is connected.
+                call.write(watch.request, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
+                return call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
+            });
+            return watch.new BlockingWatch(call, firstBatch.metadata().getHeader());
+        } catch (EtcdException e) {
+            call.cancel("watch creation failed", e);
+            throw e;
+        }
+    }
+
+    private WatchBatch readBatch(BlockingRead<WatchBatch> read) throws EtcdException {
+        try {
+            WatchBatch batch = RpcInvoker.await(read);
+            if (batch == null) {
+                throw canceledException(END_OF_STREAM);
+            }
+            if (batch.metadata().getCanceled()) {
+                throw canceledException(batch.metadata());
+            }
+            return batch;
+        } catch (StatusRuntimeException e) {
+            throw toException(e);
+        }
+    }
+
+    private EtcdException toException(Throwable cause) {
+        return recordAuthError(invoker.errors().map(action, permission, Optional.empty(), cause));
+    }
+
+    private EtcdException canceledException(WatchResponse response) {
+        return recordAuthError(invoker.errors()
+                .mapWatchCanceled(action, permission, response.getCompactRevision(), response.getCancelReason()));
+    }
+
+    /** Forces a login before the next watch if the error was caused by a missing or invalid token. */
+    private EtcdException recordAuthError(EtcdException error) {
+        invoker.recordAuthError(token, error.getMessage());
+        return error;
+    }
+
+    /** A callback-based watch. No callback starts after {@link #close}, but a running callback may still complete. */
+    private final class AsyncWatch implements Watch, StreamObserver<WatchBatch> {
+
+        private final WatchListener listener;
+        private final ClientCall<WatchRequest, WatchBatch> call = channel.newCall(METHOD, OPTIONS);
+
+        /** Set by {@link #close}, or before the final {@code onError} callback. */
+        private final AtomicBoolean finished = new AtomicBoolean();
+
+        AsyncWatch(WatchListener listener) {
+            this.listener = listener;
+        }
+
+        @Override
+        public void onNext(WatchBatch batch) {
+            if (batch.metadata().getCanceled()) {
+                finish(canceledException(batch.metadata()));
+                cancel();
+            } else if (!finished.get()) {
+                notifyListener(batch);
+            }
+        }
+
+        private void notifyListener(WatchBatch batch) {
+            if (batch.metadata().getCreated()) {
+                listener.onStart();
+            } else if (batch.hasChanges()) {
+                List<String> keys = new ArrayList<>();
+                while (batch.next()) {
+                    if (keys.size() == MAX_KEYS_PER_CALLBACK) {
+                        listener.onChange(keys);
+                        keys = new ArrayList<>();
+                    }
+                    keys.add(new String(batch.entry().key(), StandardCharsets.UTF_8));
+                }
+                listener.onChange(keys);
+            }
+        }
+
+        @Override
+        public void onError(Throwable cause) {
+            finish(toException(cause));
+        }
+
+        @Override
+        public void onCompleted() {
+            finish(canceledException(END_OF_STREAM));
+        }
+
+        @Override
+        public void close() {
+            finished.set(true);
+            cancel();
+        }
+
+        private void finish(EtcdException cause) {
+            if (finished.compareAndSet(false, true)) {
+                listener.onError(cause);
+            }
+        }
+
+        private void cancel() {
+            call.cancel("watch closed", null);
+        }
+    }
+
+    /**
+     * A pull-based watch, which bounds memory use by requesting a response only after the previous one is consumed.
+     * etcd buffers the pending changes, and cancels the watch if they are compacted first.
+     */
+    private final class BlockingWatch implements WatchStream {
+
+        private final BlockingClientCall<WatchRequest, WatchBatch> call;
+        private final WatchHeader watchHeader;
+
+        BlockingWatch(BlockingClientCall<WatchRequest, WatchBatch> call, ResponseHeader header) {
+            this.call = call;
+            this.watchHeader = new WatchHeader(
+                    new ClusterId(header.getClusterId()), new MemberId(header.getMemberId()), header.getRevision());
+        }
+
+        @Override
+        public WatchHeader header() {
+            return watchHeader;
+        }
+
+        @Override
+        public WatchBatch next() throws EtcdException {
+            return readChanges(call::read);
+        }
+
+        @Override
+        public WatchBatch next(Deadline deadline) throws EtcdException {
+            return readChanges(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
+        }
+
+        /** Returns the next batch that has changes, skipping progress notifications. */
+        private WatchBatch readChanges(BlockingRead<WatchBatch> read) throws EtcdException {
+            WatchBatch batch = readBatch(read);
+            while (!batch.hasChanges()) {
+                batch = readBatch(read);
+            }
+            return batch;
+        }
+
+        @Override
+        public void close() {
+            call.cancel("watch closed", null);
+        }
+    }
+}

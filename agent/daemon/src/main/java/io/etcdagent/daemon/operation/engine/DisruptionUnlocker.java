@@ -1,0 +1,160 @@
+package io.etcdagent.daemon.operation.engine;
+
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.EtcdStarter;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.UnlockRequest;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Removes a disruption record that its owner has failed to remove.
+ *
+ * <p>A healthy member does not prove that the record is obsolete, because its agent may be paused between the final
+ * gate check and the stop. An unlock without force is therefore allowed only on that agent, and only while no operation
+ * is running. Two agents never share a node (see {@link io.etcdagent.daemon.host.files.StateDirectory}).
+ */
+public final class DisruptionUnlocker {
+
+    private static final Logger log = LoggerFactory.getLogger(DisruptionUnlocker.class);
+
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final DisruptionRecord disruptionRecord;
+    private final EtcdStarter starter;
+    private final Operations operations;
+
+    public DisruptionUnlocker(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            DisruptionRecord disruptionRecord,
+            EtcdStarter starter,
+            Operations operations) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.disruptionRecord = disruptionRecord;
+        this.starter = starter;
+        this.operations = operations;
+    }
+
+    /**
+     * Removes the disruption record.
+     *
+     * @param operationId the operation to which the record must belong
+     * @param force whether to skip the checks of the member named in the record; even with force, a record of the local
+     *     member is not removed while this agent is busy
+     * @throws CoordinationException if the record cannot be read or removed, or has an unsupported version
+     */
+    public void unlock(String operationId, String reason, String requestedBy, boolean force)
+            throws RequestRefusedException, CoordinationException {
+        StoredDisruption record = disruptionRecord
+                .read()
+                .orElseThrow(() -> refusal(Notice.of("There is no disruption record to remove.")));
+        Disruption disruption = record.disruption();
+        if (!disruption.operation().equals(operationId)) {
+            throw refusal(Notice.of("The disruption record belongs to operation " + disruption.operation() + ", not to "
+                            + operationId + ".")
+                    .withDetail(disruption.describe())
+                    .withNext(NextStep.here("To see the record", Show.LOCK)));
+        }
+        LocalNode node = localEtcd.node().orElse(null);
+        boolean local = node != null && node.isOriginOf(disruption);
+        String label = disruption.memberName() + " (" + disruption.memberId() + ")";
+        if (local) {
+            refuseIfBusy(label);
+        }
+        if (!force) {
+            if (!local) {
+
+                Notice notice = Notice.of("Unlock refused: the record belongs to the agent on " + label
+                                + ", whose operation may still be in progress.")
+                        .withNext(UnlockRequest.step(operationId, disruption.host()))
+                        .withNext(localEtcd.spelling().spell(UnlockRequest.forceStep(operationId, disruption.host())));
+                throw refusal(notice);
+            }
+            refuseIfStillDisrupted(disruption, label);
+        }
+        disruptionRecord.clear(record.token());
+        log.warn(
+                "Disruption record removed{} by {} (reason: {}): {}",
+                force ? " by force" : "",
+                requestedBy,
+                reason,
+                disruption.describe());
+    }
+
+    private static RequestRefusedException refusal(Notice notice) {
+        return new RequestRefusedException(RequestRefusedException.Reason.CONFLICT, notice);
+    }
+
+    private void refuseIfBusy(String label) throws RequestRefusedException {
+        if (!operations.hasCheckedPendingWork()) {
+            throw refusal(
+                    Notice.of("The agent on " + label + " has just started and is checking for unfinished operations.")
+                            .withDetail("Retry in a moment."));
+        }
+        OperationView running = operations.current().orElse(null);
+        if (running != null) {
+            throw refusal(Notice.of(
+                            "Operation " + running.id() + " (" + running.kind().wireName() + ", phase "
+                                    + running.phase().wireName() + ") is running on " + label
+                                    + " and will remove the record when it ends.")
+                    .withNext(NextCommands.STATUS));
+        }
+    }
+
+    private void refuseIfStillDisrupted(Disruption disruption, String label) throws RequestRefusedException {
+        if (disruption.kind().isMaintenanceStop()) {
+            throw refusal(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
+                    .withNext(localEtcd.spelling().spell(Steps.START)));
+        }
+        if (disruption.kind() == OperationKind.REBOOT_LOCK
+                && operations.pendingWork() instanceof PendingWork.Maintenance maintenance) {
+            throw refusal(maintenance.notice());
+        }
+        if (!disruption.isDefragmentation()) {
+            if (operations.pendingWork() instanceof PendingWork.Cleanup cleanup) {
+                // A hook may be running, and the start below would interfere with it.
+                throw refusal(cleanup.notice().asCauseOf("The disruption record cannot be removed yet."));
+            }
+            try {
+                // Cancels a stop job that may still be queued in systemd.
+                starter.startOrFail();
+            } catch (UnitException e) {
+                throw refusal(Notice.of("Cannot determine whether " + label + " is about to be stopped.")
+                        .withDetail("Cannot start the unit: " + e.getMessage()));
+            }
+        }
+        ClusterView cluster = observer.observeCluster();
+        Optional<Member> member = localEtcd.node().map(LocalNode::member).flatMap(cluster::find);
+        Optional<String> unhealthyReason = member.isEmpty()
+                ? Optional.of(label + " is not in the member list")
+                : cluster.unhealthyReason(member.get());
+        if (unhealthyReason.isPresent()) {
+            Notice notice = Notice.of("The disruption record cannot be removed until the member is healthy.")
+                    .withDetail(unhealthyReason.get());
+            throw refusal(
+                    disruption.isDefragmentation()
+                            ? notice.withDetail("The member does not respond until its defragmentation has finished.")
+                                    .withNext(NextStep.findCause())
+                            : notice.withNext(localEtcd.spelling().spell(Steps.START)));
+        }
+    }
+}

@@ -1,0 +1,109 @@
+package io.etcdagent.daemon.operation.restart;
+
+import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.decision.gates.PreflightGate;
+import io.etcdagent.daemon.decision.gates.RestoreGates;
+import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
+import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.operation.GateStage;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.RebuildParticipant;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Reverts a {@link StopOperation}: starts etcd, verifies the member, and removes the disruption record. The preflight
+ * is its only gate, unless the member was stopped for a rebuild. The operation works without a quorum, because the
+ * quorum may depend on this member. It cannot be canceled, because canceling would leave the member down.
+ */
+public final class StartOperation extends Operation {
+
+    private static final Logger log = LoggerFactory.getLogger(StartOperation.class);
+
+    private final RebuildParticipant participant;
+
+    public StartOperation(OperationRun run, OperationServices services, RebuildParticipant participant) {
+        super(run, services);
+        this.participant = participant;
+    }
+
+    @Override
+    public OperationResult run() throws InterruptedException {
+        HealthObservation observation = observer.observe();
+        run.inheritBaseline(observation.cluster());
+        List<GateView> failedGates = Gate.failed(checkGates(observation));
+        if (!failedGates.isEmpty()) {
+            return OperationResult.refused(run.request().kind(), failedGates);
+        }
+        try {
+            participant.release();
+        } catch (IOException e) {
+            return OperationAbortedException.failed("Cannot release this host from the rebuild", e)
+                    .toResult(OperationKind.START);
+        }
+        try {
+            // Adopts any record of this member, regardless of the operation that wrote it.
+            run.findRecord();
+        } catch (CoordinationException e) {
+            log.warn("Starting etcd even though the disruption record is unreadable: {}", e.getMessage());
+        }
+        // Write the checkpoint first, so that after a crash here the agent starts etcd instead of keeping it down.
+        run.advance(Phase.START, "starting etcd");
+        return lifecycle.startAndVerify(run, null);
+    }
+
+    @Override
+    protected List<GateView> checkGates(GateStage stage) {
+        return checkGates(observer.observe());
+    }
+
+    private List<GateView> checkGates(HealthObservation observation) {
+        List<GateView> gates = new ArrayList<>(List.of(checkPreflight(observation)));
+        try {
+            // The preflight can take a minute, so the cluster is observed again.
+            participant
+                    .awaitedRebuild()
+                    .ifPresent(source -> gates.add(RestoreGates.notRebuilt(
+                            source,
+                            observer.observeCluster(),
+                            GateStage.withoutLock(run).overrides(),
+                            localEtcd.spelling())));
+        } catch (IOException e) {
+            gates.add(GateView.fail(
+                    GateId.NOT_REBUILT, "Cannot read the start inhibitor: " + FileErrors.describe(e) + "."));
+        }
+        return gates;
+    }
+
+    private GateView checkPreflight(HealthObservation observation) {
+        // The data may have been exchanged while etcd was down, and only its whole log shows how it differs.
+        Examination examination = Examination.of(services.advisor().assess(observation));
+        GateView gate = PreflightGate.checkStart(lifecycle.starter().judgeRequest(examination), localEtcd.spelling());
+        // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
+        return !gate.passed() && isUnitActive()
+                ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.").withSkipped(true)
+                : gate;
+    }
+
+    private boolean isUnitActive() {
+        try {
+            return localEtcd.unit().state().isActive();
+        } catch (UnitException ignored) {
+            return false;
+        }
+    }
+}

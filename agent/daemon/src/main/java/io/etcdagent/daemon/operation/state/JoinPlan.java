@@ -1,0 +1,56 @@
+package io.etcdagent.daemon.operation.state;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
+import io.etcdagent.daemon.observation.probe.MemberCache.PersistedMembers;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The state that a restarted agent needs to finish or undo a join. It is checkpointed before the agent switches
+ * clusters.
+ *
+ * @param target the cluster to join
+ * @param origin the agent's previous cluster, or null if there was none
+ * @param originMarks the high-water marks of that cluster, which an undo restores. Null in older checkpoints
+ * @param replaced the member that this host replaces, if any
+ * @param startOnUndo whether an undo starts etcd, because it was running as a cluster of its own
+ * @param unblockOnUndo whether an undo removes the start inhibitor, because etcd had data and was allowed to start
+ *     before the join
+ */
+@Json
+public record JoinPlan(
+        PersistedMembers target,
+        @Nullable PersistedMembers origin,
+        @Nullable PersistedState originMarks,
+        @Nullable ReplacedMember replaced,
+        boolean startOnUndo,
+        boolean unblockOnUndo) {
+
+    /**
+     * The member that a join replaces.
+     *
+     * @param id the member ID in hexadecimal
+     * @param label the name and ID, for messages
+     * @param host the name of the member's host, as shown to operators
+     * @param live whether the member is a healthy voter, in which case it is removed last instead of first
+     */
+    @Json
+    public record ReplacedMember(String id, String label, String host, boolean live) {
+
+        public MemberId memberId() {
+            return MemberId.parse(id);
+        }
+    }
+
+    /** Returns the member to remove before the new one is added. */
+    public Optional<ReplacedMember> deadMember() {
+        return Optional.ofNullable(replaced).filter(member -> !member.live());
+    }
+
+    /** Returns the member to remove after the new one has been verified. */
+    public Optional<ReplacedMember> liveMember() {
+        return Optional.ofNullable(replaced).filter(ReplacedMember::live);
+    }
+}

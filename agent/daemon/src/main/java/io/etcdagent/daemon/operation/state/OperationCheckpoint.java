@@ -1,0 +1,332 @@
+package io.etcdagent.daemon.operation.state;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The durable state of the running or latest operation: everything a restarted agent needs to complete it.
+ *
+ * <p>Changing the state, phase, invocation ID or replacement plan drops {@code previous}. {@code OperationRun} attaches
+ * it again to each checkpoint that it writes before the point of no return.
+ *
+ * @param phase the phase that the operation was about to start
+ * @param previousInvocationId the invocation of etcd that is to be stopped, if any
+ * @param bootId the boot during which the operation started, if known
+ * @param overrides the soft gates that the request overrides
+ * @param acceptLoss the members whose data the request gives up
+ * @param hook the hook to run while etcd is down
+ * @param replacement the plan of a recovery that is past its point of no return
+ * @param join the plan of a join
+ * @param oldDataRedundant whether the cluster is known to have every write in the data that is being replaced
+ * @param previous an unfinished operation that is restored if this one has no effect; only a recovery or a rebuild can
+ *     start while another operation is unfinished
+ * @param baseline the state before the stop, once it is recorded
+ * @param holdDownReason why etcd is being kept stopped until an operator starts it
+ * @param mismatch unused. Version 0.3.0 writes it, and a checkpoint with an unknown field is rejected
+ * @param outcome null while the operation is running; use {@link #findOutcome}
+ */
+@Json
+public record OperationCheckpoint(
+        String operationId,
+        OperationKind kind,
+        OperationState state,
+        Phase phase,
+        String clusterId,
+        String memberId,
+        @Nullable String previousInvocationId,
+        @Nullable String bootId,
+        long settleMillis,
+        List<String> overrides,
+        @Nullable List<String> acceptLoss,
+        @Nullable String hook,
+        String reason,
+        String requestedBy,
+        String startedAt,
+        @Nullable ReplacementPlan replacement,
+        @Nullable JoinPlan join,
+        boolean oldDataRedundant,
+        @Nullable OperationCheckpoint previous,
+        @Nullable Baseline baseline,
+        @Nullable String holdDownReason,
+        boolean mismatch,
+        @Nullable OperationOutcome outcome) {
+
+    private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
+            DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
+
+    /**
+     * The state before the stop. It is restored by an undo and used as the reference for the verification.
+     *
+     * @param unitDown whether etcd was neither running nor about to be restarted by systemd
+     * @param members the IDs of all members, or empty if they were unknown
+     * @param commitIndex the highest commit index that any member reported, or 0
+     */
+    @Json
+    public record Baseline(boolean unitDown, List<String> members, long commitIndex) {
+
+        static final Baseline NONE = new Baseline(false, List.of(), 0);
+
+        public Baseline withUnit(UnitState unit) {
+            return new Baseline(unit.isDown(), members, commitIndex);
+        }
+
+        public Baseline withCluster(ClusterView cluster) {
+            List<String> memberIds = cluster.members().stream()
+                    .flatMap(list -> list.members().stream())
+                    .map(member -> member.id().hex())
+                    .toList();
+            return new Baseline(unitDown, memberIds, Math.max(commitIndex, cluster.maxCommitIndex()));
+        }
+    }
+
+    /** Returns the checkpoint of a newly accepted operation. */
+    public static OperationCheckpoint of(
+            String operationId,
+            OperationRequest request,
+            String requestedBy,
+            LocalNode node,
+            @Nullable String bootId,
+            String startedAt) {
+        return new OperationCheckpoint(
+                operationId,
+                request.kind(),
+                OperationState.RUNNING,
+                Phase.QUEUE,
+                node.cluster().hex(),
+                node.member().hex(),
+                /* previousInvocationId= */ null,
+                bootId,
+                OperationRequest.settleTime(request.settleSeconds()).toMillis(),
+                Objects.requireNonNullElse(request.overrides(), List.of()),
+                request.acceptLoss(),
+                request.hook(),
+                Objects.requireNonNullElse(request.reason(), "").strip(),
+                requestedBy,
+                startedAt,
+                /* replacement= */ null,
+                /* join= */ null,
+                /* oldDataRedundant= */ false,
+                /* previous= */ null,
+                /* baseline= */ null,
+                /* holdDownReason= */ null,
+                /* mismatch= */ false,
+                /* outcome= */ null);
+    }
+
+    public OperationCheckpoint withPhase(Phase newPhase) {
+        return withPrevious(null).copy(builder -> builder.phase = newPhase);
+    }
+
+    /** Ends the operation. The state and the outcome change together, so that a crash cannot separate them. */
+    public OperationCheckpoint end(OperationState finalState, OperationOutcome finalOutcome) {
+        return withPrevious(null).copy(builder -> {
+            builder.state = finalState;
+            builder.outcome = finalOutcome;
+        });
+    }
+
+    public OperationCheckpoint withPreviousInvocationId(@Nullable String invocationId) {
+        return withPrevious(null).copy(builder -> builder.previousInvocationId = invocationId);
+    }
+
+    public OperationCheckpoint withReplacement(ReplacementPlan plan) {
+        return withPrevious(null).copy(builder -> builder.replacement = plan);
+    }
+
+    public OperationCheckpoint withJoin(JoinPlan plan) {
+        return copy(builder -> builder.join = plan);
+    }
+
+    public OperationCheckpoint withOldDataRedundant(boolean redundant) {
+        return copy(builder -> builder.oldDataRedundant = redundant);
+    }
+
+    public OperationCheckpoint withPrevious(@Nullable OperationCheckpoint unfinished) {
+        return copy(builder -> builder.previous = unfinished);
+    }
+
+    public OperationCheckpoint withBaseline(Baseline newBaseline) {
+        return copy(builder -> builder.baseline = newBaseline);
+    }
+
+    public OperationCheckpoint withHoldDownReason(@Nullable String newReason) {
+        return copy(builder -> builder.holdDownReason = newReason);
+    }
+
+    /** Returns the checkpoint to write if this operation ends without any effect. */
+    public OperationCheckpoint afterUndo(OperationState finalState) {
+        return previous == null ? end(finalState, OperationOutcome.NO_EFFECT) : previous;
+    }
+
+    /** Returns the checkpoint if etcd has outlived its unit, whose next invocation then does not count as a restart. */
+    public OperationCheckpoint afterIneffectiveStop() {
+        return withPreviousInvocationId(null).withPhase(Phase.START);
+    }
+
+    public Baseline baselineOrNone() {
+        return Objects.requireNonNullElse(baseline, Baseline.NONE);
+    }
+
+    /** Returns what the operation has done, or empty while it is running. */
+    public Optional<OperationOutcome> findOutcome() {
+        if (isRunning()) {
+            return Optional.empty();
+        }
+        return Optional.of(Objects.requireNonNullElse(outcome, OperationOutcome.UNKNOWN));
+    }
+
+    /** Returns the outcome if this is the finished restart of the given invocation of etcd. */
+    public Optional<OperationOutcome> findOutcomeOfRestart(String invocationId) {
+        return kind == OperationKind.RESTART && invocationId.equals(previousInvocationId)
+                ? findOutcome()
+                : Optional.empty();
+    }
+
+    /** Returns whether this is a restart that is past an {@linkplain #afterIneffectiveStop effective} stop. */
+    public boolean hasStoppedForRestart() {
+        return kind == OperationKind.RESTART && previousInvocationId != null && PhaseRules.isAfterStop(phase);
+    }
+
+    public boolean isReboot() {
+        return OperationRequest.isRebootHook(hook) || kind == OperationKind.REBOOT_LOCK;
+    }
+
+    public boolean isRunning() {
+        return state == OperationState.RUNNING;
+    }
+
+    /** Returns whether the unit still has the invocation ID that was recorded before the stop. */
+    public boolean isPreviousInvocation(UnitState unit) {
+        return Objects.equals(unit.invocationId().orElse(null), previousInvocationId);
+    }
+
+    /** Returns whether the operation is unfinished and may have stopped etcd. */
+    public boolean mayHaveStoppedEtcd() {
+        return isRunning() && PhaseRules.mayHaveStoppedEtcd(kind, phase);
+    }
+
+    /** Returns the unfinished operation that the next checkpoint must preserve: this one or the previous one. */
+    public Optional<OperationCheckpoint> findUnfinished() {
+        return mayHaveStoppedEtcd() || isCommittedMembershipChange()
+                ? Optional.of(this)
+                : Optional.ofNullable(previous);
+    }
+
+    public boolean hasReachedStart() {
+        return PhaseRules.hasReachedStart(kind, phase);
+    }
+
+    /** Returns whether this is a stop or a reboot lock that may be in effect and must be ended by a start. */
+    public boolean needsExplicitStart() {
+        return isRunning() && PhaseRules.needsExplicitStart(kind, phase);
+    }
+
+    /**
+     * Returns whether etcd must stay down, after an explicit stop or because starting it is unsafe. An uncommitted
+     * membership change inherits this state from the previous operation.
+     */
+    public boolean keepsMemberDown() {
+        if (isUncommittedMembershipChange()) {
+            return previous != null && previous.keepsMemberDown();
+        }
+        return (needsExplicitStart() && kind.isMaintenanceStop()) || (isRunning() && holdDownReason != null);
+    }
+
+    /** Returns whether this is a running membership change that is past its point of no return. */
+    public boolean isCommittedMembershipChange() {
+        return isRunning() && PhaseRules.isCommittedMembershipChange(kind, phase);
+    }
+
+    /** Returns whether this is a stop for a rebuild on another host that is still in effect. */
+    public boolean isStopForRebuild() {
+        return isRunning() && kind == OperationKind.STOP && acceptLoss != null;
+    }
+
+    /** Returns whether this is a running membership change that can still be undone. */
+    public boolean isUncommittedMembershipChange() {
+        return isRunning() && kind.changesMembership() && !isCommittedMembershipChange();
+    }
+
+    /** Returns the suffix for the data that this operation moves aside: the old member's ID and the start time. */
+    public String oldDataSuffix() {
+        return "removed-" + memberId + "-" + SUFFIX_TIME_FORMAT.format(Instant.parse(startedAt));
+    }
+
+    private OperationCheckpoint copy(Consumer<Builder> change) {
+        Builder builder = new Builder(this);
+        change.accept(builder);
+        return builder.build();
+    }
+
+    /** Holds the components that change during an operation. */
+    private static final class Builder {
+
+        private final OperationCheckpoint source;
+        private OperationState state;
+        private Phase phase;
+        private @Nullable String previousInvocationId;
+        private @Nullable ReplacementPlan replacement;
+        private @Nullable JoinPlan join;
+        private boolean oldDataRedundant;
+        private @Nullable OperationCheckpoint previous;
+        private @Nullable Baseline baseline;
+        private @Nullable String holdDownReason;
+        private @Nullable OperationOutcome outcome;
+
+        Builder(OperationCheckpoint source) {
+            this.source = source;
+            this.state = source.state;
+            this.phase = source.phase;
+            this.previousInvocationId = source.previousInvocationId;
+            this.replacement = source.replacement;
+            this.join = source.join;
+            this.oldDataRedundant = source.oldDataRedundant;
+            this.previous = source.previous;
+            this.baseline = source.baseline;
+            this.holdDownReason = source.holdDownReason;
+            this.outcome = source.outcome;
+        }
+
+        OperationCheckpoint build() {
+            return new OperationCheckpoint(
+                    source.operationId,
+                    source.kind,
+                    state,
+                    phase,
+                    source.clusterId,
+                    source.memberId,
+                    previousInvocationId,
+                    source.bootId,
+                    source.settleMillis,
+                    source.overrides,
+                    source.acceptLoss,
+                    source.hook,
+                    source.reason,
+                    source.requestedBy,
+                    source.startedAt,
+                    replacement,
+                    join,
+                    oldDataRedundant,
+                    previous,
+                    baseline,
+                    holdDownReason,
+                    source.mismatch,
+                    outcome);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+package io.etcdagent.daemon.operation.state;
+
+import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.observation.cluster.LastOperation;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import java.util.Optional;
+import java.util.Set;
+import org.slf4j.LoggerFactory;
+
+/** Stores the checkpoint of the latest operation on the local disk. Each phase is written before it starts. */
+public interface OperationStore {
+
+    /** The name of the checkpoint file in the state directory. */
+    String FILE_NAME = "operation.json";
+
+    /** Returns a store that atomically replaces the given file. */
+    static OperationStore of(AtomicFile file) {
+        return new FileOperationStore(file);
+    }
+
+    /**
+     * Returns the checkpoint, or empty if none was ever written.
+     *
+     * @throws OperationStoreException if the checkpoint cannot be read or parsed; assuming a default could leave a
+     *     member down
+     */
+    Optional<OperationCheckpoint> read() throws OperationStoreException;
+
+    /** Writes the checkpoint durably. */
+    void write(OperationCheckpoint checkpoint) throws OperationStoreException;
+
+    /**
+     * Writes the checkpoint. A failure is logged and ignored, because a stopped etcd must be started even if the disk
+     * is full.
+     */
+    default void tryWrite(OperationCheckpoint checkpoint) {
+        try {
+            write(checkpoint);
+        } catch (OperationStoreException e) {
+            LoggerFactory.getLogger(OperationStore.class).warn("Continuing without a checkpoint: {}", e.getMessage());
+        }
+    }
+
+    /** Returns a summary of the checkpoint, or empty if it is missing or unreadable. */
+    default Optional<LastOperation> lastOperation() {
+        try {
+            return read().map(checkpoint -> new LastOperation(
+                    checkpoint.operationId(), checkpoint.kind(), checkpoint.state(), checkpoint.phase()));
+        } catch (OperationStoreException e) {
+            LoggerFactory.getLogger(OperationStore.class).debug("{}", e.getMessage());
+            return Optional.empty();
+        }
+    }
+
+    /**
+     * Returns whether an unfinished rebuild may be past its point of no return. True if the checkpoint is unreadable.
+     */
+    default boolean mayHaveCommittedRebuild() {
+        try {
+            return read().flatMap(OperationCheckpoint::findUnfinished)
+                    .filter(checkpoint ->
+                            checkpoint.kind() == OperationKind.REBUILD && checkpoint.isCommittedMembershipChange())
+                    .isPresent();
+        } catch (OperationStoreException ignored) {
+            return true;
+        }
+    }
+
+    /** Returns the report without the findings that are expected while a recovery or a rebuild is running. */
+    default PreflightReport withoutExpectedFindings(PreflightReport report) {
+        LastOperation operation =
+                report.findings().isEmpty() ? null : lastOperation().orElse(null);
+        if (operation == null
+                || operation.state() != OperationState.RUNNING
+                || !operation.kind().createsNewMember()
+                || !PhaseRules.isCommittedMembershipChange(operation.kind(), operation.phase())) {
+            return report;
+        }
+        // The new data has new IDs. A rebuilt cluster replaces the old one, and its backup may be of any version.
+        return report.excluding(
+                operation.kind() == OperationKind.REBUILD
+                        ? Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED, Kind.VERSION_SKEW, Kind.CLUSTER_REPLACED)
+                        : Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED));
+    }
+}

@@ -1,0 +1,93 @@
+package io.etcdagent.daemon.observation.monitor;
+
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.etcd.net.Network;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.SystemTime;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.monitor.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.observation.probe.AddressProbe;
+import io.etcdagent.daemon.observation.probe.ClusterProbe;
+import io.etcdagent.daemon.observation.probe.MemberCache;
+import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.EtcdProcess;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Optional;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+
+/** A self-contained {@link ClusterProbe} for one member of a test cluster. */
+public final class TestObserver implements AutoCloseable {
+
+    private final EtcdConnections connections;
+    private final ExecutorService executor = Executors.newFixedThreadPool(6);
+    private final ClusterProbe probe;
+
+    private TestObserver(EtcdConnections connections, EtcdProcess member, Path stateDirectory) {
+        this.connections = connections;
+        this.probe = new ClusterProbe(
+                connections,
+                member::clientUrl,
+                Optional::empty,
+                new AddressProbe(new Network(), new EtcdHttp(Optional.empty(), System::nanoTime), executor),
+                new MemberCache(stateDirectory, new SystemTime()),
+                executor,
+                new SystemTime(),
+                clusterId -> DataLoss.NONE,
+                (settings, endpoint) -> Optional.empty());
+    }
+
+    public static TestObserver forMember(EtcdProcess member, Path stateDirectory) {
+        return new TestObserver(TestConnections.plain(), member, stateDirectory);
+    }
+
+    /** Creates an observer that takes ownership of the connections. */
+    public static TestObserver forMember(EtcdProcess member, EtcdConnections connections, Path stateDirectory) {
+        return new TestObserver(connections, member, stateDirectory);
+    }
+
+    public ClusterProbe probe() {
+        return probe;
+    }
+
+    public ClusterView observe() throws InterruptedException {
+        return probe.observe(Optional.empty());
+    }
+
+    /** Probes until the member list is confirmed and the local member is known. */
+    public ClusterView awaitConfirmedView(Duration timeout) {
+        return Await.until(
+                "the member list is confirmed",
+                timeout,
+                this::observe,
+                view -> !view.isListUnconfirmed() && view.localId().isPresent());
+    }
+
+    /** Returns the health report for the view, with an unknown unit state. */
+    public static HealthReport report(ClusterView view) {
+        return new HealthReporter(
+                        new NodeIdentity(
+                                "host1", "test", "etcd.service", "child-process", new UnitSpelling("etcd.service")),
+                        Duration.ofSeconds(30))
+                .report(
+                        new HealthObservation(
+                                view, Optional.empty(), Optional.of(new UnitException("not queried")), Instant.EPOCH),
+                        Duration.ZERO,
+                        AdditionalReasons.NONE);
+    }
+
+    @Override
+    public void close() {
+        executor.shutdownNow();
+        connections.close();
+    }
+}

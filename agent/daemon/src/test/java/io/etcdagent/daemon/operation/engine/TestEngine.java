@@ -1,0 +1,257 @@
+package io.etcdagent.daemon.operation.engine;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.DataInspector;
+import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.diagnosis.Advisor;
+import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
+import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.grpc.Credentials;
+import io.etcdagent.daemon.etcd.net.Network;
+import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.ProcessLauncher;
+import io.etcdagent.daemon.host.time.Heartbeat;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.HookRunner;
+import io.etcdagent.daemon.operation.MemberLifecycle;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.RebuildParticipant;
+import io.etcdagent.daemon.operation.ResumableOperation;
+import io.etcdagent.daemon.operation.catalog.OperationCatalog;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.PeerCheck;
+import io.etcdagent.daemon.operation.replace.ReplacementServices;
+import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationStore;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeHooks;
+import io.etcdagent.daemon.testing.FakeStagingEtcd;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.protocol.NextStep;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import org.jspecify.annotations.Nullable;
+
+/** An operation engine that uses a test's unit, observer and store. By default, there is no data directory. */
+public final class TestEngine {
+
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private static final Advisor ADVISOR = new Advisor() {
+        @Override
+        public Assessment assess(HealthObservation observation) {
+            return EvidenceFixture.of(3).assess();
+        }
+
+        @Override
+        public List<NextStep> nextSteps(Assessment.Intent intent, Optional<String> endedOperation) {
+            return List.of();
+        }
+    };
+
+    private final EtcdFailover etcd;
+    private final EtcdConnections connections;
+    private final ClusterObserver observer;
+    private final Time time;
+    private final LocalEtcd localEtcd;
+    private final Coordination coordination;
+    private final MemberLifecycle lifecycle;
+    private HookRunner hookRunner = new HookRunner(new FakeHooks(), TIMEOUT);
+    private @Nullable ConfiguredMember configuredMember;
+    private Optional<DataDirectory> dataDirectory = Optional.empty();
+
+    TestEngine(EngineFixture fixture, EtcdUnit unit, ClusterObserver observer, OperationStore store, Time time) {
+        this.etcd = fixture.etcd();
+        this.connections = fixture.connections();
+        this.observer = observer;
+        this.time = time;
+        this.localEtcd = new LocalEtcd(
+                unit,
+                connections,
+                fixture::endpoint,
+                List::of,
+                endpoint -> EtcdctlCommand.of(List.of(), Optional.empty()),
+                () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
+                () -> PendingRestart.NONE,
+                () -> Optional.ofNullable(configuredMember),
+                () -> Optional.of(EngineFixture.NODE),
+                () -> ClusterFixture.of(3).cluster(),
+                EngineFixture.NODE.host());
+        this.coordination = new Coordination(
+                new RestartLock(etcd, EngineFixture.KEYS, time, Duration.ofSeconds(30), fixture.callTimeout()),
+                new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
+                store);
+        this.lifecycle = new MemberLifecycle(
+                localEtcd, observer, ADVISOR, connections, view -> List.of(), coordination, TIMEOUT, time);
+    }
+
+    TestEngine withHooks(Hooks hooks) {
+        hookRunner = new HookRunner(hooks, TIMEOUT);
+        return this;
+    }
+
+    public TestEngine withConfiguredMember(ConfiguredMember member) {
+        configuredMember = member;
+        return this;
+    }
+
+    TestEngine withDataDirectory(Path directory) {
+        dataDirectory = Optional.of(new DataDirectory(directory, Optional.empty()));
+        return this;
+    }
+
+    public LocalEtcd localEtcd() {
+        return localEtcd;
+    }
+
+    public ClusterObserver observer() {
+        return observer;
+    }
+
+    public EtcdConnections connections() {
+        return connections;
+    }
+
+    public Coordination coordination() {
+        return coordination;
+    }
+
+    public MemberLifecycle lifecycle() {
+        return lifecycle;
+    }
+
+    DisruptionRecord disruptionRecord() {
+        return coordination.record();
+    }
+
+    public OperationServices services() {
+        EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
+        GateCheck gates = new GateCheck(localEtcd, observer, coordination);
+        return new OperationServices(
+                localEtcd,
+                observer,
+                ADVISOR,
+                connections,
+                client,
+                EngineFixture.KEYS,
+                coordination,
+                lifecycle,
+                gates,
+                hookRunner);
+    }
+
+    public OperationCatalog newCatalog() {
+        Keys keys = EngineFixture.KEYS;
+        OtherClusterDetector otherClusters = new OtherClusterDetector(
+                connections,
+                List.of(),
+                observer::observeCluster,
+                members -> {},
+                members -> observer.observeCluster(),
+                time);
+        MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
+        RestoredData restoredData = new RestoredData(
+                Optional.empty(), Path.of("/nonexistent"), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
+        StorageLimits storage = new StorageLimits(
+                OptionalLong::empty,
+                () -> OptionalLong.of(Long.MAX_VALUE),
+                member -> OptionalLong.empty(),
+                endpoint -> Optional.of(false));
+        RollbackDetector rollbacks = new RollbackDetector(
+                Path.of("/nonexistent"),
+                localEtcd.unit(),
+                Optional::empty,
+                connections,
+                keys.highWaterMarks(),
+                localEtcd.host(),
+                time);
+        return new OperationCatalog(
+                services(),
+                new ReplacementServices(
+                        memberData,
+                        FakeStagingEtcd.UNAVAILABLE,
+                        restoredData,
+                        new RebuildParticipant(Optional.empty()),
+                        new Credentials(Optional.empty(), Optional.empty(), keys.prefix()),
+                        new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),
+                        new PeerCheck(Optional::empty, new Network(), time),
+                        cluster -> localEtcd.runPreflight(),
+                        otherClusters,
+                        rollbacks,
+                        cluster -> Optional.empty(),
+                        cluster -> coordination.record()),
+                storage);
+    }
+
+    Operations newOperations(Path historyDirectory) {
+        return new Operations(
+                services(),
+                newCatalog()::specOf,
+                () -> EngineFixture.BOOT_ID,
+                new OperationHistory(historyDirectory, time),
+                kind -> event -> {},
+                time);
+    }
+
+    DisruptionUnlocker newUnlocker(Operations operations) {
+        return new DisruptionUnlocker(localEtcd, observer, coordination.record(), lifecycle.starter(), operations);
+    }
+
+    CrashRecovery newCrashRecovery() {
+        return new CrashRecovery(
+                services(),
+                checkpoint -> ((ResumableOperation) newOperation(checkpoint)).cleanUp(),
+                () -> Optional.of(EngineFixture.BOOT_ID),
+                new Heartbeat(time::nanos),
+                time);
+    }
+
+    /** Returns the operation that continues from the checkpoint. */
+    public Operation newOperation(OperationCheckpoint checkpoint) {
+        return newCatalog().specOf(checkpoint.kind()).factory().apply(newRun(checkpoint));
+    }
+
+    /** Returns a run that continues from the checkpoint. */
+    public OperationRun newRun(OperationCheckpoint checkpoint) {
+        return newRun(checkpoint, new Heartbeat(time::nanos));
+    }
+
+    public OperationRun newRun(OperationCheckpoint checkpoint, Heartbeat heartbeat) {
+        LocalNode node = EngineFixture.NODE;
+        OperationEvents events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
+        return new OperationRun(
+                checkpoint,
+                EngineFixture.request(checkpoint.kind()),
+                Duration.ZERO,
+                node,
+                events,
+                localEtcd.unit(),
+                coordination,
+                time);
+    }
+}

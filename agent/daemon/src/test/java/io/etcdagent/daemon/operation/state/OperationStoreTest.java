@@ -1,0 +1,83 @@
+package io.etcdagent.daemon.operation.state;
+
+import static io.etcdagent.daemon.operation.engine.EngineFixture.checkpoint;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class OperationStoreTest {
+
+    private static final OperationCheckpoint STOP = checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null);
+
+    @TempDir
+    Path directory;
+
+    @Test
+    void read_afterWrite_returnsSameCheckpoint() throws OperationStoreException {
+        assertEquals(Optional.empty(), store("checkpoint").read());
+        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.MOVE_ASIDE, null, null)
+                .withReplacement(new ReplacementPlan("8000000000000001", null, false));
+        for (OperationCheckpoint checkpoint : List.of(STOP, recovery, recovery.withPrevious(STOP))) {
+            store("checkpoint").write(checkpoint);
+            assertEquals(Optional.of(checkpoint), store("checkpoint").read());
+        }
+    }
+
+    @Test
+    void read_failedVerificationOfPreviousRelease_hasOutcome() throws Exception {
+        String json = VersionedJson.write(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null))
+                .replace("running", "failed")
+                .replace("\"mismatch\":false", "\"mismatch\":true,\"outcome\":\"failed-verification\"");
+        Files.writeString(directory.resolve("checkpoint"), json);
+
+        OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
+
+        assertEquals(Optional.of(OperationOutcome.FAILED_VERIFICATION), checkpoint.findOutcomeOfRestart("run-1"));
+        assertEquals(Optional.empty(), checkpoint.findOutcomeOfRestart("run-2"));
+    }
+
+    /** Treating a malformed file as "no operation is running" could leave a member down. */
+    @ParameterizedTest
+    @ValueSource(strings = {"", "{\"version\":1,\"phase\":\"stop\"}", "\u00ff is not UTF-8"})
+    void read_malformedFile_throwsWithRemedyAndKeepsFile(String content) throws Exception {
+        Path path = Files.writeString(directory.resolve("checkpoint"), content, StandardCharsets.ISO_8859_1);
+
+        String error = errorMessage(() -> store("checkpoint").read());
+
+        assertTrue(error.startsWith("Cannot read the checkpoint " + path + ": "), error);
+        assertTrue(error.endsWith("mv " + path + " " + path + ".corrupt"), error);
+        assertEquals(content, Files.readString(path, StandardCharsets.ISO_8859_1));
+    }
+
+    @Test
+    void write_missingDirectory_throwsWithPath() {
+        Path path = directory.resolve("missing/checkpoint");
+
+        String error = errorMessage(() -> store("missing/checkpoint").write(STOP));
+
+        assertTrue(error.startsWith("Cannot write the checkpoint " + path + ": "), error);
+    }
+
+    private static String errorMessage(Executable access) {
+        return assertThrows(OperationStoreException.class, access).getMessage();
+    }
+
+    private OperationStore store(String name) {
+        return OperationStore.of(new AtomicFile(directory.resolve(name)));
+    }
+}
