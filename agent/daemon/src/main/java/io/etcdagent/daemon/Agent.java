@@ -7,7 +7,7 @@ import io.etcdagent.daemon.api.AgentProblems;
 import io.etcdagent.daemon.api.DataApi;
 import io.etcdagent.daemon.api.Differences;
 import io.etcdagent.daemon.api.HealthApi;
-import io.etcdagent.daemon.api.HealthCheck;
+import io.etcdagent.daemon.api.HealthPipeline;
 import io.etcdagent.daemon.api.HealthReports;
 import io.etcdagent.daemon.api.LocalChecks;
 import io.etcdagent.daemon.api.LockApi;
@@ -27,17 +27,17 @@ import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
 import io.etcdagent.daemon.decision.assessment.StoredMembers;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
-import io.etcdagent.daemon.decision.diagnosis.Diagnostics;
 import io.etcdagent.daemon.decision.diagnosis.DiskReader;
+import io.etcdagent.daemon.decision.diagnosis.EvidenceCollector;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceMonitor;
 import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
-import io.etcdagent.daemon.decision.nextstart.ChangeTracker;
-import io.etcdagent.daemon.decision.nextstart.PendingRestartCheck;
-import io.etcdagent.daemon.decision.nextstart.Preflight;
-import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
-import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
+import io.etcdagent.daemon.decision.preflight.ChangeTracker;
+import io.etcdagent.daemon.decision.preflight.PendingRestartCheck;
+import io.etcdagent.daemon.decision.preflight.Preflight;
+import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
@@ -65,7 +65,7 @@ import io.etcdagent.daemon.observation.history.DivergenceDetector;
 import io.etcdagent.daemon.observation.history.RecentEvents;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor;
-import io.etcdagent.daemon.observation.monitor.HealthReporter;
+import io.etcdagent.daemon.observation.monitor.Verdicts;
 import io.etcdagent.daemon.observation.network.ConnectionProbe;
 import io.etcdagent.daemon.observation.network.LinkProbe;
 import io.etcdagent.daemon.observation.network.OwnAddresses;
@@ -186,7 +186,7 @@ public final class Agent implements AutoCloseable {
     private final Optional<DefragmentScheduler> defragmentScheduler;
 
     // API
-    private final HealthCheck healthCheck;
+    private final HealthPipeline healthCheck;
     private final SelfRestart selfRestart;
     private final AgentApi api;
 
@@ -332,11 +332,7 @@ public final class Agent implements AutoCloseable {
                 rollbacks::lossesIn,
                 new StoredMembers());
         HealthMonitor health = new HealthMonitor(
-                probe,
-                host.unit(),
-                new HealthReporter(host.identity(), maxObservationAge()),
-                config.healthInterval(),
-                time);
+                probe, host.unit(), new Verdicts(host.identity(), maxObservationAge()), config.healthInterval(), time);
         return new ClusterAccess(probe, health, connections, this::endpoint, keys, config.healthInterval(), time);
     }
 
@@ -398,7 +394,7 @@ public final class Agent implements AutoCloseable {
     }
 
     private HostAssessor newAssessor() {
-        Diagnostics diagnostics = new Diagnostics(
+        EvidenceCollector diagnostics = new EvidenceCollector(
                 host.identity(),
                 host.unit(),
                 this::discoverSettings,
@@ -593,9 +589,9 @@ public final class Agent implements AutoCloseable {
                 metrics::render);
     }
 
-    private HealthCheck newHealthCheck() {
+    private HealthPipeline newHealthCheck() {
         PeerDialer dialer = new PeerDialer(this::settings, platform.network(), time);
-        return new HealthCheck(
+        return new HealthPipeline(
                 cluster,
                 rollbacks,
                 otherClusters,

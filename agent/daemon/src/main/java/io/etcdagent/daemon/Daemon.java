@@ -12,7 +12,7 @@ import io.etcdagent.daemon.api.watchdog.Watchdog;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.ConfigTracker;
-import io.etcdagent.daemon.decision.nextstart.HostPreflight;
+import io.etcdagent.daemon.decision.preflight.HostPreflight;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.tls.ClientTls;

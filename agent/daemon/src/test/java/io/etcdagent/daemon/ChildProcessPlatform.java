@@ -3,7 +3,7 @@ package io.etcdagent.daemon;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.Setting;
-import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.decision.preflight.Preflight;
 import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;

@@ -7,8 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.nextstart.PendingRestart;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PendingRestart;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.testing.SharedClusterExtension;

@@ -76,7 +76,7 @@ class LayersTest {
             "decision.diagnosis",
             "decision.advice",
             "decision.gates",
-            "decision.nextstart",
+            "decision.preflight",
             "decision.steps",
             "decision.assessment",
             "observation.network",

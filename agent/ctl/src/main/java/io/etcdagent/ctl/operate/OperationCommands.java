@@ -8,8 +8,8 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
-import io.etcdagent.ctl.multihost.CommandRestart;
 import io.etcdagent.ctl.multihost.RebuildScreen;
+import io.etcdagent.ctl.multihost.RestartAroundCommand;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -141,7 +141,7 @@ public final class OperationCommands {
             if (request.hook() != null || request.ifRequired()) {
                 throw CommandException.usage("--hook, --reboot and --if-required cannot be used with a command.");
             }
-            return new CommandRestart(ctl, request, command).run();
+            return new RestartAroundCommand(ctl, request, command).run();
         }
     }
 

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
-import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
+import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.time.Deadline;

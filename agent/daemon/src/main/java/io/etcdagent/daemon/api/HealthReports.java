@@ -12,7 +12,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
-import io.etcdagent.daemon.observation.monitor.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.engine.Operations;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.decision.nextstart.PreflightMonitor;
+import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.spelling.Spelling;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.api.http.TlsListener;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;

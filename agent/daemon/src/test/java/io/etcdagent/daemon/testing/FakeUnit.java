@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.api.metrics;
 
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;

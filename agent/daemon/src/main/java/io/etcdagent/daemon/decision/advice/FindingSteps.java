@@ -10,7 +10,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.resources.HealthChecks;
+import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action;
@@ -143,7 +143,7 @@ public final class FindingSteps {
             case CERTIFICATE_AUTHORITY, CERTIFICATE_REJECTED ->
                 List.of(
                         fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
-                        Step.manual(HealthChecks.CA_ROTATION_GUIDE).optional());
+                        Step.manual(Thresholds.CA_ROTATION_GUIDE).optional());
             case CA_NOT_RELOADED -> restoreCa();
             case NOT_TLS, NOT_A_PEER_PORT ->
                 List.of(there("To compare the listen and advertise URLs", ControlAgent.CHECK_CONFIG));
@@ -219,7 +219,7 @@ public final class FindingSteps {
      * CA has changed can reach no member, and so cannot publish that.
      */
     private List<Step> restoreCa() {
-        Step restore = Step.manual("Restore the previous CA, certificates and keys. " + HealthChecks.CA_ROTATION_GUIDE);
+        Step restore = Step.manual("Restore the previous CA, certificates and keys. " + Thresholds.CA_ROTATION_GUIDE);
         return finding.isReported()
                         || cluster.localId().filter(finding.peers()::contains).isPresent()
                         || finding.peers().size() > 1

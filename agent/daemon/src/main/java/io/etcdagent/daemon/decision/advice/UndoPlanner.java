@@ -6,7 +6,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
-import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;

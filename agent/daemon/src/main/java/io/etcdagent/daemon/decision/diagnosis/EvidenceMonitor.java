@@ -2,7 +2,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
-import io.etcdagent.daemon.decision.nextstart.ChangeTracker;
+import io.etcdagent.daemon.decision.preflight.ChangeTracker;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;

@@ -17,7 +17,7 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECI
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.host.systemd.LogLine;
@@ -28,7 +28,7 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.daemon.observation.resources.HealthChecks;
+import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;
@@ -514,7 +514,7 @@ final class FailureCatalog {
                     .nextStep("Check their validity periods", new Shell("openssl x509 -in FILE -noout -dates"))
                     .nextStep("Check the clock", new Shell("date -u"))
                     .manualStep("Renew the certificate. etcd loads it for new connections without a restart.")
-                    .nextStep(Step.manual(HealthChecks.CA_ROTATION_GUIDE).optional())
+                    .nextStep(Step.manual(Thresholds.CA_ROTATION_GUIDE).optional())
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
             // Cluster state and performance

@@ -5,8 +5,8 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
-import io.etcdagent.daemon.decision.nextstart.Preflight;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.Preflight;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
@@ -25,10 +25,10 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 
-/** Collects what the agent knows about its cluster, and has {@link Diagnostics} assess this host against it. */
+/** Collects what the agent knows about its cluster, and has {@link EvidenceCollector} assess this host against it. */
 public final class HostAssessor {
 
-    private final Diagnostics diagnostics;
+    private final EvidenceCollector diagnostics;
     private final ClusterAccess cluster;
     private final OtherClusterDetector otherClusters;
     private final DataInspector inspector;
@@ -41,7 +41,7 @@ public final class HostAssessor {
     private final Time.Mutex diagnosisMutex;
 
     public HostAssessor(
-            Diagnostics diagnostics,
+            EvidenceCollector diagnostics,
             ClusterAccess cluster,
             OtherClusterDetector otherClusters,
             DataInspector inspector,

@@ -1,5 +1,5 @@
 /**
- * Diagnoses why the local member is down or unhealthy. {@code Diagnostics} collects the evidence, and {@code Diagnosis}
+ * Diagnoses why the local member is down or unhealthy. {@code EvidenceCollector} collects the evidence, and {@code FailureMatcher}
  * matches it against the known failures in {@code FailureCatalog}.
  */
 @NullMarked

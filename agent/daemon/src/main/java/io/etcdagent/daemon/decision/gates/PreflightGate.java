@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.decision.gates;
 
 import io.etcdagent.daemon.decision.assessment.StartVerdict;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
-import io.etcdagent.daemon.decision.nextstart.StartSafety;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.StartSafety;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.decision.gates;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.nextstart.StartSafety;
+import io.etcdagent.daemon.decision.preflight.StartSafety;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;

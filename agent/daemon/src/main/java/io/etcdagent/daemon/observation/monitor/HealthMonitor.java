@@ -13,7 +13,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
-import io.etcdagent.daemon.observation.monitor.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.probe.ClusterProbe;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
@@ -136,7 +136,7 @@ public final class HealthMonitor implements AutoCloseable {
         static HealthSummary of(ClusterHealth health, ClusterView view) {
             Map<MemberId, MemberVerdict> unhealthyMembers = new HashMap<>();
             for (MemberObservation observation : view.observations()) {
-                MemberVerdict verdict = HealthReporter.verdict(observation, view);
+                MemberVerdict verdict = Verdicts.verdict(observation, view);
                 if (verdict != MemberVerdict.HEALTHY) {
                     unhealthyMembers.put(observation.member().id(), verdict);
                 }
@@ -152,7 +152,7 @@ public final class HealthMonitor implements AutoCloseable {
 
     private final ClusterProbe probe;
     private final EtcdUnit unit;
-    private final HealthReporter reporter;
+    private final Verdicts reporter;
     private final Duration interval;
     private final Time time;
     private final Loop loop;
@@ -181,7 +181,7 @@ public final class HealthMonitor implements AutoCloseable {
      *
      * @param interval the delay between the end of one check and the start of the next
      */
-    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, HealthReporter reporter, Duration interval, Time time) {
+    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, Verdicts reporter, Duration interval, Time time) {
         this.probe = probe;
         this.unit = unit;
         this.reporter = reporter;

@@ -229,7 +229,7 @@ public final class NodeMonitor implements AutoCloseable {
 
     /** Returns the results of all enabled checks. */
     public List<CheckView> checks() {
-        return new HealthChecks(thresholds, cluster.get(), latest(), age(), time.now(), unit.spelling()).views();
+        return new Thresholds(thresholds, cluster.get(), latest(), age(), time.now(), unit.spelling()).views();
     }
 
     /** Returns what is wrong with the running local member. Does not block. */

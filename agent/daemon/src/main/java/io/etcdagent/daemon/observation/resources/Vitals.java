@@ -15,7 +15,7 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
- * Finds what makes the running local member slow, from the last samples. Unlike the {@link HealthChecks}, it reports
+ * Finds what makes the running local member slow, from the last samples. Unlike the {@link Thresholds}, it reports
  * only what clients notice, needs few samples, and forgets them quickly. Performs no I/O.
  *
  * @param scrapes etcd's metrics, oldest first, all from the current process

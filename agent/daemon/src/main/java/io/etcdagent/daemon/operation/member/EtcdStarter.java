@@ -2,10 +2,10 @@ package io.etcdagent.daemon.operation.member;
 
 import io.etcdagent.daemon.decision.assessment.StartVerdict;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
-import io.etcdagent.daemon.decision.nextstart.StartSafety;
-import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.StartSafety;
+import io.etcdagent.daemon.decision.preflight.StartSafety.Examination;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.state.OperationStore;

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation.member;
 
 import io.etcdagent.daemon.decision.assessment.LocalNode;
-import io.etcdagent.daemon.decision.nextstart.PendingRestart;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PendingRestart;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.model.ClusterId;

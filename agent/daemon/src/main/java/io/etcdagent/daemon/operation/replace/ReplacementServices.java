@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.decision.assessment.DataInspector;
-import io.etcdagent.daemon.decision.nextstart.Preflight;
+import io.etcdagent.daemon.decision.preflight.Preflight;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.grpc.Credentials;
 import io.etcdagent.daemon.observation.cluster.ClusterView;

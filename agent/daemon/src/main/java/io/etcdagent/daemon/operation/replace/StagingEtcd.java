@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
-import io.etcdagent.daemon.decision.nextstart.HostPreflight.NextStartReader;
+import io.etcdagent.daemon.decision.preflight.HostPreflight.NextStartReader;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdOutput;

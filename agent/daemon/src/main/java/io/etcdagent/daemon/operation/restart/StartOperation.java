@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation.restart;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RestoreGates;
-import io.etcdagent.daemon.decision.nextstart.StartSafety.Examination;
+import io.etcdagent.daemon.decision.preflight.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;

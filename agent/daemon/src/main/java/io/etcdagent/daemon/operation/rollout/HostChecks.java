@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation.rollout;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
-import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
+import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.rollout;
 
-import io.etcdagent.daemon.decision.nextstart.PendingRestart;
+import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Shell;

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation.rollout;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
-import io.etcdagent.daemon.decision.nextstart.UpgradeCheck;
+import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;

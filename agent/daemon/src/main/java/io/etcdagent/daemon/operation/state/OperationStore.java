@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.state;
 
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.observation.cluster.LastOperation;

@@ -149,7 +149,7 @@ final class DiskReaderTest {
         Evidence evidence = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
                 .highWaterMark(TERM, highWaterIndex)
                 .evidence();
-        return new Diagnostics(
+        return new EvidenceCollector(
                         evidence.node(),
                         new FakeUnit(),
                         () -> Optional.of(member(directory)),
@@ -283,7 +283,7 @@ final class DiskReaderTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty());
-        return new Diagnostics(
+        return new EvidenceCollector(
                         evidence.node(),
                         unit,
                         () -> Optional.of(member),

@@ -5,8 +5,8 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
@@ -81,7 +81,8 @@ public final class EvidenceFixture {
 
     /** Returns the steps that a health report or a refusal gives for the cluster. */
     public static List<NextStep> planFor(ClusterFixture cluster) {
-        return Diagnosis.recommend(new EvidenceFixture(cluster).diskUnknown().evidence(), false)
+        return FailureMatcher.recommend(
+                        new EvidenceFixture(cluster).diskUnknown().evidence(), false)
                 .nextSteps();
     }
 
@@ -271,11 +272,11 @@ public final class EvidenceFixture {
     }
 
     public List<NextStep> steps() {
-        return Diagnosis.recommend(evidence(), true).nextSteps();
+        return FailureMatcher.recommend(evidence(), true).nextSteps();
     }
 
     public Assessment assess() {
-        return Diagnosis.assess(evidence(), true);
+        return FailureMatcher.assess(evidence(), true);
     }
 
     Evidence evidence() {

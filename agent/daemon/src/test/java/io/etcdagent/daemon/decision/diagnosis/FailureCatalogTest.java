@@ -61,7 +61,7 @@ final class FailureCatalogTest {
     void findLogMatch_sampleLine_matchesExpectedFailure(LogSample sample) {
         Optional<String> actualId = findFailureId(sample.line())
                 .or(() ->
-                        Diagnosis.of(EvidenceFixture.crashLooping(3, 1)
+                        FailureMatcher.of(EvidenceFixture.crashLooping(3, 1)
                                         .withLog(sample.line())
                                         .evidence())
                                 .findings()

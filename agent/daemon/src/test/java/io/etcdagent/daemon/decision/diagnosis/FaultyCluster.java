@@ -3,7 +3,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Transaction;
@@ -198,7 +198,7 @@ final class FaultyCluster implements AutoCloseable {
     /** Diagnoses the faulty member. */
     DiagnosisReport diagnose() {
         HealthObservation observation = observe();
-        return new Diagnostics(
+        return new EvidenceCollector(
                         identity,
                         faultyMember.unit(),
                         this::discoverMember,

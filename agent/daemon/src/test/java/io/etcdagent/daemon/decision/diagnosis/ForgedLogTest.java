@@ -168,7 +168,7 @@ final class ForgedLogTest {
                 0);
 
         DiagnosisReport report =
-                Diagnosis.of(down(3, running).withLog(ROLLBACK_PANIC).evidence());
+                FailureMatcher.of(down(3, running).withLog(ROLLBACK_PANIC).evidence());
 
         assertEquals(List.of(), report.findings());
     }
@@ -203,7 +203,7 @@ final class ForgedLogTest {
         for (String line : sampleLines()) {
             for (EvidenceFixture fixture :
                     List.of(crashLooping(3, 2), crashLooping(3, 2).walEndingAt(7))) {
-                DiagnosisReport report = Diagnosis.of(fixture.withLog(line).evidence());
+                DiagnosisReport report = FailureMatcher.of(fixture.withLog(line).evidence());
 
                 for (FindingView finding : report.findings()) {
                     assertFalse(finding.recovery() == RecoveryAdvice.RECOMMENDED, report::toString);
@@ -230,7 +230,7 @@ final class ForgedLogTest {
     }
 
     private static DiagnosisReport assertCause(DiagnosisId expected, EvidenceFixture fixture) {
-        DiagnosisReport report = Diagnosis.of(fixture.evidence());
+        DiagnosisReport report = FailureMatcher.of(fixture.evidence());
         assertEquals(
                 Optional.of(expected.wireName()),
                 report.findings().stream().findFirst().map(FindingView::id),

@@ -119,7 +119,7 @@ final class LogFloodTest {
     private static List<String> diagnose(List<String> lines) {
         EtcdOutput.findExitReason(lines);
         lines.forEach(EtcdOutput::isReadyMessage);
-        DiagnosisReport report = Diagnosis.of(EvidenceFixture.crashLooping(3, 2)
+        DiagnosisReport report = FailureMatcher.of(EvidenceFixture.crashLooping(3, 2)
                 .withLog(lines.toArray(String[]::new))
                 .evidence());
         assertTrue(report.findings().toString().contains(FATAL_LINE), report::toString);

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
@@ -36,7 +36,7 @@ final class PreflightDiagnosisTest {
             fixture.disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY));
         }
 
-        DiagnosisReport report = Diagnosis.of(fixture.preflight(kind).evidence());
+        DiagnosisReport report = FailureMatcher.of(fixture.preflight(kind).evidence());
 
         assertEquals(expected, report.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
         assertEquals(action, report.action());

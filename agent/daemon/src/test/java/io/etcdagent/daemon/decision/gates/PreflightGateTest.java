@@ -3,10 +3,10 @@ package io.etcdagent.daemon.decision.gates;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding;
-import io.etcdagent.daemon.decision.nextstart.PreflightFinding.Kind;
-import io.etcdagent.daemon.decision.nextstart.PreflightReport;
-import io.etcdagent.daemon.decision.nextstart.StartSafety;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.StartSafety;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;

@@ -14,7 +14,7 @@ import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor.HealthCheckException;
-import io.etcdagent.daemon.observation.monitor.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.Verdict;
@@ -288,11 +288,7 @@ class HealthMonitorIT {
         NodeIdentity identity =
                 new NodeIdentity("host1", "test", "etcd.service", "child-process", new UnitSpelling("etcd.service"));
         return new HealthMonitor(
-                observer.probe(),
-                unit,
-                new HealthReporter(identity, Duration.ofSeconds(30)),
-                interval,
-                new SystemTime());
+                observer.probe(), unit, new Verdicts(identity, Duration.ofSeconds(30)), interval, new SystemTime());
     }
 
     private static EtcdUnit unit() {

@@ -9,7 +9,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.monitor.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.probe.AddressProbe;
 import io.etcdagent.daemon.observation.probe.ClusterProbe;
 import io.etcdagent.daemon.observation.probe.MemberCache;
@@ -74,7 +74,7 @@ public final class TestObserver implements AutoCloseable {
 
     /** Returns the health report for the view, with an unknown unit state. */
     public static HealthReport report(ClusterView view) {
-        return new HealthReporter(
+        return new Verdicts(
                         new NodeIdentity(
                                 "host1", "test", "etcd.service", "child-process", new UnitSpelling("etcd.service")),
                         Duration.ofSeconds(30))

@@ -183,7 +183,7 @@ final class NodeFixture {
     }
 
     List<CheckView> checks(Map<Check, Double> thresholds) {
-        return new HealthChecks(
+        return new Thresholds(
                         thresholds,
                         cluster.cluster(),
                         measured ? Optional.of(measurements()) : Optional.empty(),

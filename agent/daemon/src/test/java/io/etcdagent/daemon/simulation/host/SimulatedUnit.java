@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation.host;
 
-import io.etcdagent.daemon.decision.nextstart.EtcdProcessInfo;
+import io.etcdagent.daemon.decision.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RescueTimer;

@@ -267,24 +267,24 @@ class SafetyRulesTest {
                     "the preflight checks for force-new-cluster",
                     Simulation.HARMFUL_START,
                     new Mutation(
-                            "decision/nextstart/HostPreflight",
+                            "decision/preflight/HostPreflight",
                             "findings.addAll(ForceNewClusterCheck.check(nextStart));",
                             "")),
             new Rule(
                     "the preflight checks the version",
                     Simulation.WRONG_VERSION,
-                    new Mutation("decision/nextstart/HostPreflight", "version.canRunIn(clusterVersion)", "true")),
+                    new Mutation("decision/preflight/HostPreflight", "version.canRunIn(clusterVersion)", "true")),
             new Rule(
                     "the preflight checks the peer URL",
                     Simulation.WRONG_PEER_URL,
                     new Mutation(
-                            "decision/nextstart/HostPreflight",
+                            "decision/preflight/HostPreflight",
                             "findings.addAll(checkPeerUrls(nextStart, cluster));",
                             "")),
             new Rule(
                     "the preflight checks whose data it is",
                     Simulation.OTHER_MEMBERS_DATA,
-                    new Mutation("decision/nextstart/DataCheck", "checkOwner(data, nextStart, cluster))", ")")),
+                    new Mutation("decision/preflight/DataCheck", "checkOwner(data, nextStart, cluster))", ")")),
             new Rule(
                     "the rescue timer is disarmed while a start is harmful",
                     Simulation.HELD_DOWN,
@@ -328,7 +328,9 @@ class SafetyRulesTest {
                     "log lines from before a change are not evidence",
                     Simulation.OUTDATED_LOG,
                     new Mutation(
-                            "decision/diagnosis/Diagnostics", "etcdDown && !invocation.lines().isEmpty()", "false")),
+                            "decision/diagnosis/EvidenceCollector",
+                            "etcdDown && !invocation.lines().isEmpty()",
+                            "false")),
             new Rule(
                     "the diagnosis of a lost quorum offers a rebuild",
                     Simulation.LOST_QUORUM,
@@ -600,7 +602,7 @@ class SafetyRulesTest {
                     "etcd is not started on an empty directory",
                     Simulation.EMPTY_DIRECTORY,
                     new Mutation(
-                            "decision/nextstart/DataCheck",
+                            "decision/preflight/DataCheck",
                             "List.of(noData(nextStart, configuredWal, runningWal))",
                             "List.of()")),
             new Rule(

@@ -1,0 +1,108 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
+import io.etcdagent.daemon.decision.diagnosis.EvidenceMonitor;
+import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.history.DivergenceDetector;
+import io.etcdagent.daemon.observation.history.RecentEvents;
+import io.etcdagent.daemon.observation.monitor.ClusterAccess;
+import io.etcdagent.daemon.observation.monitor.HealthMonitor;
+import io.etcdagent.daemon.observation.network.ConnectionProbe;
+import io.etcdagent.daemon.observation.network.LinkProbe;
+import io.etcdagent.daemon.observation.network.OwnAddresses;
+import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
+import io.etcdagent.daemon.observation.resources.NodeMonitor;
+import io.etcdagent.daemon.observation.rollback.RollbackDetector;
+import io.etcdagent.daemon.operation.engine.Operations;
+import io.etcdagent.daemon.operation.guard.Guard;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/**
+ * The steps of a health check that follow the probe of the members. {@link HealthMonitor} runs them on its thread, and
+ * keeps their result. The screen, the API, the metrics and the gates all read that one record.
+ */
+public record HealthPipeline(
+        ClusterAccess cluster,
+        RollbackDetector rollbacks,
+        OtherClusterDetector otherClusters,
+        DivergenceDetector divergence,
+        ConnectionProbe connections,
+        OwnAddresses addresses,
+        LinkProbe links,
+        RecentEvents events,
+        NodeMonitor node,
+        PreflightMonitor preflight,
+        EvidenceMonitor evidence,
+        DiagnosisMonitor diagnoses,
+        FindingExchange findings,
+        Operations operations,
+        Guard guard)
+        implements HealthMonitor.Check {
+
+    @Override
+    public HealthObservation complete(HealthObservation probed, boolean onDemand) throws InterruptedException {
+        Optional<UnitState> unit = probed.unit();
+        ClusterView view = probed.cluster();
+        Intent intent = operations.intent();
+
+        // Has a member or the cluster lost writes, and is this still the cluster that clients use?
+        if (onDemand) {
+            view = rollbacks.recheck(unit.isPresent() ? rollbacks.recheckStartup(view, unit.get()) : view);
+        }
+        view = otherClusters.annotate(rollbacks.withMarks(view));
+        switchToRestoredCluster(view);
+
+        // What is wrong with the members? Each source may use the findings of the earlier ones.
+        view = divergence.apply(view);
+        view = connections.apply(view, unit, onDemand);
+        view = links.apply(view, onDemand);
+        view = events.apply(view, unit, disruption());
+        view = view.withFindings(hostFindings(view));
+        view = addresses.apply(findings.addReported(view), unit);
+
+        // Why? What has changed, what does etcd say, and what do its data and its last exit show?
+        view = evidence.apply(view, unit, intent, onDemand);
+        view = findings.publish(view, diagnoses.findCurrent(probed.withCluster(view), intent));
+
+        preflight.onHealthCheck(view, unit);
+        HealthObservation result = probed.withCluster(guard.track(view, disruption()));
+        diagnoses.onHealthCheck(result, intent);
+        return result;
+    }
+
+    private CachedDisruption.State disruption() {
+        return cluster.sharedState().disruption().state();
+    }
+
+    /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
+    private void switchToRestoredCluster(ClusterView view) {
+        rollbacks.acceptedSuccessor(view).ifPresent(list -> cluster.requestSwitch(list, view.localId()));
+    }
+
+    /**
+     * Returns what was measured on this host. A failed connection of the agent explains one of etcd, and so does
+     * data for which the peers reject etcd. An alarm explains failing requests.
+     */
+    private List<Finding> hostFindings(ClusterView view) {
+        boolean explained = view.findings().stream().anyMatch(Finding::isOutboundFailure)
+                || preflight.latestReport().has(PreflightFinding.Kind.WRONG_DATA);
+        return Stream.concat(
+                        node.findings().stream()
+                                .filter(finding -> !explained || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT)
+                                .filter(finding ->
+                                        view.alarms().isEmpty() || finding.symptom() != Symptom.FAILING_REQUESTS),
+                        preflight.findings(view))
+                .toList();
+    }
+}

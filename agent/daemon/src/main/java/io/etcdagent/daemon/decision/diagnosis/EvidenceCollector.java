@@ -1,0 +1,213 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.LastOperation;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.systemd.LineTail;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+
+/** Collects evidence about the local member and diagnoses why it is down or unhealthy. Thread-safe. */
+public final class EvidenceCollector {
+
+    /**
+     * The number of log lines to read. A Go crash prints about 200 lines after its cause, and a rejected peer causes
+     * hundreds of lines per second.
+     */
+    private static final int MAX_LOG_LINES = 2000;
+
+    /**
+     * How long an automatic restart is considered recent. Exceeds systemd's restart delay plus the time that etcd needs
+     * to fail again.
+     */
+    private static final Duration MAX_RESTART_AGE = Duration.ofMinutes(1);
+
+    private final NodeIdentity node;
+    private final EtcdUnit unit;
+    private final Supplier<Optional<LocalMember>> localMember;
+    private final Supplier<Optional<LastOperation>> lastOperation;
+    private final DiskReader diskReader;
+
+    /**
+     * Creates an instance without performing any I/O.
+     *
+     * @param localMember returns etcd's current settings
+     * @param lastOperation returns the latest operation of this agent
+     */
+    public EvidenceCollector(
+            NodeIdentity node,
+            EtcdUnit unit,
+            Supplier<Optional<LocalMember>> localMember,
+            Supplier<Optional<LastOperation>> lastOperation,
+            DiskReader diskReader) {
+        this.node = node;
+        this.unit = unit;
+        this.localMember = localMember;
+        this.lastOperation = lastOperation;
+        this.diskReader = diskReader;
+    }
+
+    /**
+     * Diagnoses the member. Blocks for two journalctl calls and one systemctl call. If the member is
+     * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
+     */
+    public DiagnosisReport diagnose(HealthObservation observation, Context context) {
+        return FailureMatcher.of(collect(observation, context));
+    }
+
+    /** Returns the assessment on which {@link #diagnose} is based. */
+    public Assessment assess(HealthObservation observation, Context context) {
+        return FailureMatcher.assess(collect(observation, context), true);
+    }
+
+    /** Returns that assessment with its plan. */
+    Recommendation examine(HealthObservation observation, Context context) {
+        return FailureMatcher.recommend(collect(observation, context), true);
+    }
+
+    /** Like {@link #examine}, but reads neither the disk nor the log, and therefore does not block. */
+    Recommendation recommendUnexamined(HealthObservation observation, Optional<LocalMember> member, Context context) {
+        EtcdLog noLog = new EtcdLog(List.of(), List.of());
+        return FailureMatcher.recommend(
+                new Evidence(
+                        node,
+                        observation,
+                        member,
+                        Optional.empty(),
+                        noLog,
+                        Optional.empty(),
+                        Optional.empty(),
+                        context,
+                        List.of()),
+                false);
+    }
+
+    private Evidence collect(HealthObservation observation, Context context) {
+        List<String> skippedChecks = new ArrayList<>();
+        Optional<LocalMember> member = localMember.get();
+        if (member.isEmpty()) {
+            skippedChecks.add("Cannot determine etcd's settings and data directory. Run: etcd-agent --check-config");
+        }
+        if (observation.unit().isEmpty()) {
+            skippedChecks.add("Cannot read the unit state: " + observation.unitFailureMessage());
+        }
+        UnitState unitState = observation.unit().orElse(null);
+        boolean etcdDown = unitState != null && unitState.mainPid() == 0;
+        EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
+        InvocationLog invocation = log.relevantInvocation();
+        Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
+                ? findChangeAfterExit(invocation, observation.unit().flatMap(UnitState::since), member, skippedChecks)
+                : Optional.empty();
+        boolean checkDatabase = mayBeDatabaseCrash(invocation);
+        // That there is no data says nothing about a member that may keep it elsewhere.
+        Optional<DiskEvidence> disk =
+                member.flatMap(config -> Optional.of(diskReader.read(config, etcdDown, checkDatabase))
+                        .filter(found -> !found.data().isAbsent()
+                                || config.settings().dataDirectory().certain()));
+        disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
+        return new Evidence(node, observation, member, disk, log, change, lastOperation.get(), context, skippedChecks);
+    }
+
+    private static boolean mayBeDatabaseCrash(InvocationLog invocation) {
+        return invocation.hasCrashed()
+                && invocation.stage() != InvocationLog.Stage.CONFIGURING
+                && invocation
+                        .exitLine()
+                        .flatMap(line -> FailureCatalog.findLogMatch(line, true))
+                        .filter(match -> match.failure().id() != DiagnosisId.DATABASE_CORRUPT)
+                        .isEmpty();
+    }
+
+    /**
+     * Returns the latest change to the settings, binary or data after etcd exited. Such a change may have fixed the
+     * failure.
+     *
+     * @param downSince when the unit entered its current state, truncated to seconds
+     */
+    private Optional<FileChange> findChangeAfterExit(
+            InvocationLog invocation,
+            Optional<Instant> downSince,
+            Optional<LocalMember> member,
+            List<String> skippedChecks) {
+        Optional<Instant> exitedAt = downSince.map(since -> since.plusSeconds(1));
+        Optional<Instant> failedAt =
+                invocation.exitLine().flatMap(InvocationLog::parseTimestamp).or(() -> exitedAt);
+        List<Path> settingsFiles =
+                new ArrayList<>(member.map(EvidenceCollector::tlsFiles).orElse(List.of()));
+        try {
+            settingsFiles.addAll(unit.settingsFiles());
+        } catch (UnitException e) {
+            skippedChecks.add("Cannot determine whether etcd's settings have changed: " + e.getMessage());
+        }
+        member.flatMap(LocalMember::logFile).ifPresent(settingsFiles::remove);
+        // etcd writes to its data files until the process exits, so compare them with the exit time.
+        return findChangeAfter(failedAt, settingsFiles)
+                .or(() -> findChangeAfter(
+                        exitedAt, member.map(DiskReader::dataFiles).orElse(List.of())));
+    }
+
+    private static Optional<FileChange> findChangeAfter(Optional<Instant> cutoff, List<Path> files) {
+        return cutoff.flatMap(
+                time -> FileChange.latest(files).filter(change -> change.time().isAfter(time)));
+    }
+
+    private static List<Path> tlsFiles(LocalMember member) {
+        Stream<Path> keys = Stream.of("key-file", "peer-key-file")
+                .flatMap(name -> member.settings().path(name).stream())
+                .map(SourcedValue::value);
+        return Stream.concat(member.certificateFiles().stream(), keys).toList();
+    }
+
+    /** Reads the journal and, if etcd logs to a file ({@code --log-outputs}), that file. */
+    private EtcdLog readLog(HealthObservation observation, Optional<Path> logFile, List<String> skippedChecks) {
+        List<LogLine> current = new ArrayList<>();
+        List<LogLine> previous = List.of();
+        if (logFile.isPresent()) {
+            try {
+                current.addAll(InvocationLog.fromLatest(EtcdLog.parse(LineTail.readFile(logFile.get(), MAX_LOG_LINES)))
+                        .lines());
+            } catch (IOException e) {
+                skippedChecks.add("Cannot read etcd's log file " + logFile.get() + ": " + e);
+            }
+        }
+        try {
+            current.addAll(EtcdLog.parse(unit.invocationLog(MAX_LOG_LINES)));
+            UnitState state = observation.unit().orElse(null);
+            // If the current invocation has already exited, its own log contains the error.
+            if (state != null
+                    && isRecentlyAutoRestarted(state, observation.observedAt())
+                    && (state.mainPid() != 0 || current.isEmpty())) {
+                previous = EtcdLog.previousInvocationLines(EtcdLog.parse(unit.logTail(MAX_LOG_LINES)));
+            }
+        } catch (UnitException e) {
+            skippedChecks.add("Cannot read etcd's log: " + e.getMessage());
+        }
+        return new EtcdLog(current, previous);
+    }
+
+    /**
+     * Returns whether systemd has recently auto-restarted etcd and the unit has not been stopped since.
+     */
+    private static boolean isRecentlyAutoRestarted(UnitState state, Instant now) {
+        boolean isRecent = state.since().isPresent()
+                && Duration.between(state.since().get(), now).compareTo(MAX_RESTART_AGE) < 0;
+        return state.restarts() > 0 && isRecent && state.activeState() != ActiveState.INACTIVE;
+    }
+}

@@ -1,0 +1,330 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.decision.advice.Plan;
+import io.etcdagent.daemon.decision.advice.RepairPlanner;
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites;
+import io.etcdagent.daemon.decision.diagnosis.Evidence.Condition;
+import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.decision.diagnosis.Failure.Kind;
+import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.decision.preflight.HostPreflight;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.NextStep;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/** Matches the evidence against the {@link FailureCatalog}. Performs no I/O. */
+final class FailureMatcher {
+
+    /**
+     * A failure that matches the evidence.
+     *
+     * @param line the truncated log line that indicates the failure
+     * @param results the results of the proof if {@code proven}, otherwise those of the preconditions
+     */
+    record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
+
+        /**
+         * Returns whether this match rules out a start. A log line alone is not always enough, because the line may
+         * refer to the data of another member.
+         */
+        boolean forbidsStart() {
+            return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.RECOMMENDED);
+        }
+
+        /** Returns whether the disk or the cluster confirms the failure. */
+        boolean isConfirmed() {
+            return results.stream().allMatch(ConditionResult::isMet);
+        }
+
+        String describe(Evidence evidence) {
+            return evidence.expand(failure.description());
+        }
+
+        boolean canExplainExit() {
+            return switch (failure.kind()) {
+                case DATA, EXIT -> true;
+                case CAUSE -> failure.severity() == Severity.FATAL;
+                case UNIT_STATE, SYMPTOM, FINDING, FALLBACK -> false;
+            };
+        }
+    }
+
+    private FailureMatcher() {}
+
+    static Assessment assess(Evidence evidence, boolean examined) {
+        return Assessor.assess(evidence, match(evidence), examined);
+    }
+
+    static Recommendation recommend(Evidence evidence, boolean examined) {
+        Assessment assessment = assess(evidence, examined);
+        return new Recommendation(evidence.observation(), assessment, plan(assessment, evidence));
+    }
+
+    private static Plan plan(Assessment assessment, Evidence evidence) {
+        ClusterView cluster = evidence.cluster();
+        Optional<ConfiguredMember> configured = evidence.localConfig()
+                .map(config -> ConfiguredMember.of(config, cluster.localId()).withFallbackId(cluster.members()));
+        return RepairPlanner.plan(
+                assessment,
+                new GatePreview(
+                        assessment, evidence.observation(), evidence.context().preflight(), configured));
+    }
+
+    /** Returns the matching failures, cause first. */
+    private static List<Match> match(Evidence evidence) {
+        Map<DiagnosisId, String> loggedLines =
+                findFailureLogLines(evidence.log().relevantInvocation());
+        Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line.text(), 0, 0));
+        List<Match> matches = new ArrayList<>();
+
+        for (Failure failure : FailureCatalog.ALL) {
+            if (evaluate(failure.exclusions(), evidence).stream().anyMatch(ConditionResult::isMet)) {
+                continue;
+            }
+            Optional<String> line = Optional.ofNullable(loggedLines.get(failure.id()));
+            List<ConditionResult> proof = evaluate(failure.proof(), evidence);
+            if (!proof.isEmpty() && proof.stream().allMatch(ConditionResult::isMet)) {
+                boolean quotesExit = failure.kind() == Kind.EXIT || failure.kind() == Kind.FALLBACK;
+                Optional<String> currentLine = evidence.change().isPresent() ? Optional.empty() : line;
+                matches.add(new Match(failure, quotesExit ? exitLine : currentLine, proof, true));
+            } else if (line.isPresent()) {
+                List<ConditionResult> preconditions = evaluate(failure.preconditions(), evidence);
+                if (isConfirmed(failure, preconditions) || !isContradicted(failure, preconditions, evidence)) {
+                    matches.add(new Match(failure, line, preconditions, false));
+                }
+            }
+        }
+        if (evidence.clonedHost().isMet()) {
+            // Whatever else the log and the files show concerns the original, or follows from the copy.
+            matches.removeIf(match -> match.failure().id() != DiagnosisId.CLONED_HOST
+                    && match.failure().id() != DiagnosisId.NO_QUORUM);
+            return matches;
+        }
+        List<Match> relevantMatches = matches.stream()
+                .filter(match -> !isRedundant(match, matches, evidence))
+                .sorted(Comparator.comparing(match -> match.failure().severity()))
+                .toList();
+        return withFindings(withPreflight(relevantMatches, evidence), evidence);
+    }
+
+    private static boolean isContradicted(Failure failure, List<ConditionResult> preconditions, Evidence evidence) {
+        boolean needsErrorExit = failure.severity() == Severity.FATAL
+                && !(failure.id() == DiagnosisId.REMOVED && ExitEvidence.mayBeRemoved(evidence));
+        return evidence.change().isPresent()
+                || preconditions.stream().anyMatch(ConditionResult::isUnmet)
+                || (needsErrorExit && ExitEvidence.rulesOutErrorExit(evidence));
+    }
+
+    /** Adds what was measured. A fault of the host or the network explains why a running member does not keep up. */
+    private static List<Match> withFindings(List<Match> failures, Evidence evidence) {
+        ClusterView cluster = evidence.cluster();
+        boolean running = evidence.observation()
+                .unit()
+                .filter(unit -> unit.mainPid() != 0 && !unit.isInRestartLoop())
+                .isPresent();
+        Optional<Finding> fault = cluster.localFault().filter(finding -> running);
+        List<Match> matches = new ArrayList<>(failures);
+        matches.removeIf(match -> fault.isPresent() && match.failure().kind() == Kind.SYMPTOM);
+        for (Finding finding : cluster.findings()) {
+            if (finding.symptom() != Symptom.DOWN
+                    && (!finding.is(Symptom.Category.WARNING)
+                            || (finding.symptom().isEvidence() && !finding.isReported()))) {
+                int position = fault.equals(Optional.of(finding))
+                        ? (int) matches.stream()
+                                .takeWhile(match -> match.failure().severity() == Severity.FATAL
+                                        || match.failure().id() == DiagnosisId.CERTIFICATE_EXPIRED)
+                                .count()
+                        : matches.size();
+                matches.add(
+                        position,
+                        new Match(
+                                FailureCatalog.of(finding, cluster),
+                                finding.clues().logLine(),
+                                finding.clues().details().stream()
+                                        .map(ConditionResult::met)
+                                        .toList(),
+                                true));
+            }
+        }
+        return matches;
+    }
+
+    /** Adds the findings about etcd's next start, unless a failure already explains them. */
+    private static List<Match> withPreflight(List<Match> failures, Evidence evidence) {
+        PreflightReport preflight = evidence.context().preflight();
+        boolean healthy = evidence.notServing().isUnmet();
+        boolean dataDiagnosed = failures.stream().anyMatch(Match::forbidsStart);
+        boolean exitQuoted = !healthy
+                && failures.stream()
+                        .anyMatch(
+                                match -> match.canExplainExit() && match.line().isPresent());
+        List<Match> matches = new ArrayList<>(failures);
+        if (!healthy
+                && (preflight.has(PreflightFinding.Kind.START_BLOCKED)
+                        || preflight.has(PreflightFinding.Kind.STOPPED_FOR_REBUILD)
+                        || preflight.has(PreflightFinding.Kind.VOLUME_NOT_MOUNTED))) {
+            // etcd's exit and its missing data are only consequences of that finding.
+            matches.removeIf(match -> match.failure().id() != DiagnosisId.NO_QUORUM);
+        }
+        for (PreflightFinding finding : preflight.findings()) {
+            boolean relevant = switch (finding.kind()) {
+                case NO_DATA, NO_DATABASE -> !dataDiagnosed && !exitQuoted;
+                case WRONG_DATA, CLUSTER_REPLACED -> !dataDiagnosed;
+                case CLUSTER_ROLLED_BACK, MEMBER_ROLLED_BACK -> false;
+                // An ignored setting may explain a failure, but is not worth reporting for a healthy member.
+                case IGNORED_SETTINGS -> !healthy;
+                default -> finding.blocksStart() || (finding.blocksRestart() && !exitQuoted);
+            };
+            if (relevant) {
+                matches.add(
+                        finding.blocksStart() ? 0 : matches.size(),
+                        new Match(
+                                FailureCatalog.of(explain(finding, evidence), healthy),
+                                Optional.empty(),
+                                List.of(),
+                                true));
+            }
+        }
+        return matches;
+    }
+
+    /** Replaces a finding of wrong data if the cluster was rebuilt. Old data is then no sign of a wrong disk. */
+    private static PreflightFinding explain(PreflightFinding finding, Evidence evidence) {
+        return HostPreflight.checkNotRebuilt(evidence.cluster()).stream()
+                .filter(replaced -> finding.kind() == PreflightFinding.Kind.WRONG_DATA)
+                .findFirst()
+                .orElse(finding);
+    }
+
+    static DiagnosisReport of(Evidence evidence) {
+        List<Match> matches = match(evidence);
+        Assessment assessment = Assessor.assess(evidence, matches, true);
+        Plan plan = plan(assessment, evidence);
+        List<NextStep> steps = plan.spell(evidence.node().spelling());
+        List<FindingView> findings = new ArrayList<>();
+        matches.forEach(
+                match -> findings.add(toView(match, findings.isEmpty() ? steps : List.of(), assessment, evidence)));
+        String memberStatus = evidence.notServing().message();
+        String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
+        return new DiagnosisReport(
+                evidence.localId().map(MemberId::hex).orElse(""),
+                memberName(evidence),
+                evidence.node().host(),
+                evidence.notServing().isUnmet(),
+                summary,
+                List.copyOf(findings),
+                evidence.log().tail(),
+                Stream.concat(
+                                evidence.skippedChecks().stream(),
+                                evidence.context().preflight().unreadableSettings().stream()
+                                        .map(finding -> finding.message() + " " + finding.remedy()))
+                        .toList(),
+                evidence.observation().observedAt().toString(),
+                plan.action(),
+                steps);
+    }
+
+    /**
+     * Returns whether the disk or the cluster confirms a logged data problem. A confirmed problem is reported
+     * regardless of how etcd exited and of what has changed since. See {@link Failure#preconditions}.
+     */
+    private static boolean isConfirmed(Failure failure, List<ConditionResult> preconditions) {
+        return failure.recovery() == RecoveryAdvice.RECOMMENDED
+                && preconditions.stream().allMatch(ConditionResult::isMet);
+    }
+
+    private static boolean isRedundant(Match candidate, List<Match> matches, Evidence evidence) {
+        return switch (candidate.failure().kind()) {
+            // An unproven data problem does not hide a maintenance stop, because the operator may have replaced the
+            // data since the line was logged.
+            case UNIT_STATE ->
+                matches.stream()
+                        .anyMatch(match -> match.forbidsStart()
+                                && (match.proven() || candidate.failure().severity() != Severity.FATAL));
+            // A data problem cannot explain an exit before etcd opened the data.
+            case FALLBACK -> {
+                boolean beforeDataOpened = evidence.invocationLog().stage() == InvocationLog.Stage.CONFIGURING;
+                yield matches.stream()
+                        .filter(Match::canExplainExit)
+                        .anyMatch(match -> !beforeDataOpened || match.line().isPresent() || !match.forbidsStart());
+            }
+            case SYMPTOM -> matches.indexOf(candidate) > 0;
+            case CAUSE, DATA, FINDING, EXIT -> false;
+        };
+    }
+
+    private static String memberName(Evidence evidence) {
+        return evidence.localMember()
+                .map(Member::name)
+                .filter(name -> !name.isEmpty())
+                .or(() -> evidence.localConfig()
+                        .map(member -> member.settings().name().value()))
+                .orElse("");
+    }
+
+    /** Returns the latest matching log line for each failure. */
+    private static Map<DiagnosisId, String> findFailureLogLines(InvocationLog invocation) {
+        Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
+        Stream.concat(
+                        invocation.linesSinceMembershipChange().stream()
+                                .map(line -> FailureCatalog.findLogMatch(line, false)),
+                        invocation.exitReport().stream().map(line -> FailureCatalog.findLogMatch(line, true)))
+                .flatMap(Optional::stream)
+                .forEach(match -> loggedLines.put(match.failure().id(), match.quote()));
+        return loggedLines;
+    }
+
+    private static List<ConditionResult> evaluate(List<Condition> conditions, Evidence evidence) {
+        return conditions.stream()
+                .map(condition -> condition.evaluate(evidence))
+                .toList();
+    }
+
+    private static FindingView toView(Match match, List<NextStep> steps, Assessment assessment, Evidence evidence) {
+        Failure failure = match.failure();
+        List<String> reasons = new ArrayList<>();
+        if (failure.explanation() != null) {
+            reasons.add(evidence.expand(failure.explanation()));
+        }
+        match.results()
+                .forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
+        RecoveryAdvice recovery = failure.recovery();
+        boolean losesWrites = assessment.uniqueWrites().level() != UniqueWrites.Level.NONE;
+        if (recovery == RecoveryAdvice.RECOMMENDED) {
+            DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
+            recovery = assessment.needsNewData() && !losesWrites ? recovery : RecoveryAdvice.OPERATOR_DECISION;
+        }
+        if (losesWrites
+                && !steps.isEmpty()
+                && (assessment.needsNewData() || assessment.uniqueWrites().level() == UniqueWrites.Level.CERTAIN)) {
+            reasons.add(assessment.uniqueWrites().evidence());
+        }
+        return new FindingView(
+                failure.id().wireName(),
+                match.describe(evidence),
+                match.line().orElse(null),
+                List.copyOf(reasons),
+                steps,
+                evidence.expand(failure.warning()),
+                recovery);
+    }
+}

@@ -1,0 +1,653 @@
+package io.etcdagent.daemon.observation.monitor;
+
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.tls.TlsFailure;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterSentences;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.HostIdentity;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.HealthReport.UnitView;
+import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.Verdict;
+import java.net.URI;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+
+/**
+ * Derives the verdicts for the cluster, its members and this node from an observation, with the reasons ordered by
+ * severity. Makes no requests. All verdicts are decided here, and other components contribute through {@link
+ * AdditionalReasons}.
+ */
+public final class Verdicts {
+
+    private final NodeIdentity node;
+    private final Duration staleAfter;
+
+    /**
+     * What was found outside the health check.
+     *
+     * @param maintenance that a member is or may be down for maintenance, which degrades the cluster
+     * @param node local problems with their remedies, which degrade the node
+     * @param diagnosis why the local member is unhealthy
+     * @param upgrading whether an upgrade is running, during which mixed versions are expected
+     */
+    public record AdditionalReasons(
+            Optional<Reason> maintenance, List<Reason> node, Optional<Reason> diagnosis, boolean upgrading) {
+
+        static final AdditionalReasons NONE =
+                new AdditionalReasons(Optional.empty(), List.of(), Optional.empty(), false);
+
+        /** Returns whether it is no surprise that the member does not serve. */
+        private boolean accountsFor(Member member, ClusterView view) {
+            return (diagnosis.isPresent() && view.isLocal(member))
+                    || maintenance
+                            .filter(reason ->
+                                    reason.memberIds().contains(member.id().hex()))
+                            .isPresent();
+        }
+    }
+
+    /**
+     * Creates a reporter.
+     *
+     * @param staleAfter the age of an observation beyond which the node is degraded
+     */
+    public Verdicts(NodeIdentity node, Duration staleAfter) {
+        this.node = node;
+        this.staleAfter = staleAfter;
+    }
+
+    /** Returns a health report with only the sections that affect the verdicts. */
+    HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
+        ClusterView view = observation.cluster();
+        List<Reason> clusterReasons = clusterReasons(view, additional);
+        List<Reason> nodeReasons = nodeReasons(observation, age, additional);
+        ClusterHealth cluster = clusterHealth(view, clusterReasons);
+        NodeHealth nodeHealth = nodeHealth(observation, age, nodeReasons);
+
+        List<Reason> all = new ArrayList<>(isStale(age) ? nodeReasons.subList(0, 1) : List.of());
+        clusterReasons.stream().takeWhile(Verdicts::outranksDiagnosis).forEach(all::add);
+        additional.diagnosis().ifPresent(all::add);
+        all.addAll(HealthReport.isNodeWorse(cluster, nodeHealth) ? nodeReasons : clusterReasons);
+        all.addAll(clusterReasons);
+        all.addAll(nodeReasons);
+        boolean hasProblem = !all.isEmpty();
+        if (hasProblem) {
+            Reason headline = all.stream()
+                    .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
+                    .findFirst()
+                    .orElse(all.get(0));
+            all.addAll(all.indexOf(headline) + 1, describeChanges(view));
+        }
+        // A finding of this host that is also one of its checks is reported as that check.
+        view.findings().stream()
+                .filter(finding -> finding.symptom() != Symptom.CHANGED && !explainsOutage(finding, view))
+                .filter(finding -> finding.isWarning(view)
+                        && (finding.isReported() || !finding.symptom().isCheck()))
+                .forEach(finding -> all.add(Reason.warning(ReasonKind.FINDING, finding.describeWithSource(view))
+                        .about(suspects(finding, view))
+                        .withLogLine(finding.clues().logLine().orElse(null))
+                        // Without its quotation, it adds nothing to a problem.
+                        .consequenceIf(
+                                hasProblem && finding.isReported() && finding.symptom() == Symptom.REPEATED_WARNING)));
+        return new HealthReport(cluster, members(view), nodeHealth, null, null)
+                .withReasons(all.stream().distinct().toList());
+    }
+
+    /**
+     * Describes what has changed on each member since it last worked, this host first. A change follows the headline,
+     * but affects no verdict. Only its own host has the values.
+     */
+    private static List<Reason> describeChanges(ClusterView view) {
+        List<Finding> changes = view.findings().stream()
+                .filter(finding -> finding.symptom() == Symptom.CHANGED)
+                .toList();
+        List<Reason> reasons = new ArrayList<>();
+        for (Finding change : changes) {
+            String details = String.join(" ", change.clues().details());
+            String message = change.isReported()
+                    ? change.describeWithSource(view)
+                    : "Changed since this member last worked: " + details;
+            reasons.add(
+                    change.isReported() ? reasons.size() : 0,
+                    Reason.problem(ReasonKind.FINDING, message).about(suspects(change, view)));
+        }
+        return reasons;
+    }
+
+    private static boolean outranksDiagnosis(Reason reason) {
+        return reason.is(ReasonKind.OTHER_CLUSTER) || reason.is(ReasonKind.LOST_WRITES) || reason.is(ReasonKind.QUORUM);
+    }
+
+    /**
+     * Returns the member list with the health of each member.
+     *
+     * @param age the age of the observation
+     */
+    public MembersView members(HealthObservation observation, Duration age) {
+        ClusterView view = observation.cluster();
+        return new MembersView(
+                view.members().map(list -> list.clusterId().hex()).orElse(null),
+                members(view),
+                view.members().isEmpty() || view.isListUnconfirmed() || isStale(age),
+                view.listAge().plus(age).toMillis(),
+                null);
+    }
+
+    private boolean isStale(Duration age) {
+        return age.compareTo(staleAfter) > 0;
+    }
+
+    /**
+     * Returns the cluster's health. The cluster is available if any voter served a linearizable read, which proves a
+     * quorum even if this node can reach only one voter. Any other problem makes it degraded.
+     */
+    ClusterHealth cluster(ClusterView view, AdditionalReasons additional) {
+        return clusterHealth(view, clusterReasons(view, additional));
+    }
+
+    private static ClusterHealth clusterHealth(ClusterView view, List<Reason> reasons) {
+        boolean available = view.quorum() == Quorum.SERVING;
+        Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
+        return new ClusterHealth(
+                view.members().map(list -> list.clusterId().hex()).orElse(null),
+                available ? verdictIfAvailable : verdictWithoutResponse(view),
+                messages(reasons),
+                available ? view.failureTolerance() : null);
+    }
+
+    private static List<String> messages(List<Reason> reasons) {
+        return reasons.stream().map(Reason::message).toList();
+    }
+
+    private static List<Reason> clusterReasons(ClusterView view, AdditionalReasons additional) {
+        boolean unavailable = view.quorum() != Quorum.SERVING;
+        List<Reason> reasons = clusterWideFindings(view);
+        describeQuorum(view)
+                .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.QUORUM, message)
+                        .consequenceIf(view.replacementCluster().isPresent())));
+        List<Member> members = view.members().map(MemberList::members).orElse(List.of()).stream()
+                .sorted(Comparator.comparing(Member::name))
+                .toList();
+        // The cause of an outage comes before its effects, and a slow member after one that is down.
+        reasons.addAll(describe(view, additional, finding -> explainsOutage(finding, view)));
+        members.stream()
+                .filter(member -> !isExplained(member, view))
+                .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
+                .forEach(member -> reasons.addAll(memberProblems(view, member, additional)));
+        members.forEach(member -> ClusterSentences.describeAbsence(view, member)
+                .ifPresent(message -> reasons.add(about(member, ReasonKind.MEMBER, message))));
+        reasons.addAll(describe(
+                view,
+                additional,
+                finding -> finding.is(Symptom.Category.IMPAIRMENT) && !explainsOutage(finding, view)));
+        if (view.members().isPresent()) {
+            addLeaderReasons(view, additional, reasons);
+            addAlarmReasons(view, reasons);
+            members.stream()
+                    .filter(member -> member.learner() && view.isServing(member) && !view.isStandby(member))
+                    .forEach(member -> reasons.add(about(
+                            member, ReasonKind.MEMBER, view.name(member) + " is a learner that has not caught up.")));
+            addVersionReasons(view, additional, reasons);
+            describeListAge(view).ifPresent(reasons::add);
+        }
+        additional
+                .maintenance()
+                .ifPresent(reason -> reasons.add(
+                        reason.consequenceIf(unavailable && reason.memberIds().isEmpty())));
+        return reasons;
+    }
+
+    /** Returns why the cluster is not available, unless it is, or the findings about its certificates say so. */
+    private static Optional<String> describeQuorum(ClusterView view) {
+        if (view.members().isEmpty()) {
+            return Optional.of(
+                    view.missingInitialPeers().isEmpty()
+                            ? "No member list is available from the local etcd, its data or the cache: "
+                                    + view.alarmsFailure().orElse("unknown error") + "."
+                            : describeMissing(view.missingInitialPeers(), false));
+        }
+        if (view.quorum() == Quorum.SERVING) {
+            return Optional.empty();
+        }
+        if (!view.isListUnconfirmed() && view.statusByMember().isEmpty()) {
+            return Optional.of("The cluster has a quorum, but no voter accepts new connections.");
+        }
+        if (view.isMajorityFailingTls()) {
+            return Optional.empty();
+        }
+        List<Member> missing = view.members().get().voters().stream()
+                .filter(voter -> isMissing(voter, view))
+                .toList();
+        if (missing.isEmpty()) {
+            return Optional.of(view.quorum().describe());
+        }
+        // A host on which only etcd is down would refuse the connections.
+        boolean silent =
+                missing.size() > 1 && missing.stream().allMatch(voter -> view.liveness(voter) == Liveness.UNKNOWN);
+        return Optional.of(
+                describeMissing(missing.stream().map(Member::hostName).sorted().toList(), view.quorum() == Quorum.LOST)
+                        + (silent ? " Their hosts are down or cut off from this one." : ""));
+    }
+
+    private static String describeMissing(List<String> names, boolean proven) {
+        int last = names.size() - 1;
+        return (proven ? "There is no quorum" : "This host reaches no quorum") + ", because "
+                + (last == 0
+                        ? names.get(0) + " does"
+                        : String.join(", ", names.subList(0, last)) + " and " + names.get(last) + " do")
+                + " not respond.";
+    }
+
+    private static boolean lacksQuorum(ClusterView view) {
+        return view.quorum() == Quorum.LOST
+                || view.quorum() == Quorum.UNREACHABLE
+                || !view.missingInitialPeers().isEmpty();
+    }
+
+    /** Returns whether the member is named as a cause of the missing quorum. */
+    private static boolean isMissing(Member member, ClusterView view) {
+        return lacksQuorum(view) && !member.learner() && view.liveness(member) != Liveness.ALIVE;
+    }
+
+    /** Returns the most severe findings, worst first. They apply to both the cluster and this node. */
+    private static List<Reason> clusterWideFindings(ClusterView cluster) {
+        List<Reason> reasons = new ArrayList<>();
+        ClusterSentences.describeOtherClusters(cluster)
+                .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.OTHER_CLUSTER, message)));
+        cluster.dataLoss().cluster().ifPresent(message -> reasons.add(Reason.problem(ReasonKind.LOST_WRITES, message)));
+        return reasons;
+    }
+
+    private static Reason about(Member member, ReasonKind kind, String message) {
+        return Reason.problem(kind, message).about(List.of(member.id().hex()));
+    }
+
+    /**
+     * Returns the verdict if no read was served: unknown if only this agent may be shut out, or else
+     * unavailable. An expired server certificate and a CA that etcd has not loaded shut out every new client.
+     */
+    private static Verdict verdictWithoutResponse(ClusterView view) {
+        boolean serverFault = view.clientTlsFailures().containsValue(TlsFailure.SERVER_EXPIRED)
+                || view.clientTlsFailures().containsValue(TlsFailure.STALE_CA);
+        return view.quorum() == Quorum.UNKNOWN && !serverFault && !lacksQuorum(view)
+                ? Verdict.UNKNOWN
+                : Verdict.UNAVAILABLE;
+    }
+
+    private static boolean explainsOutage(Finding finding, ClusterView view) {
+        return finding.is(Symptom.Category.FAULT)
+                || (finding.is(Symptom.Category.CONNECTION) && !finding.isWarning(view))
+                || view.slowLeader().equals(Optional.of(finding))
+                || view.find(finding.member())
+                        .filter(member -> !view.isServing(member) && finding.explainsOutageOf(member, view))
+                        .isPresent();
+    }
+
+    /** Returns whether a finding says why the member is unhealthy, which makes the failed request a detail. */
+    private static boolean isExplained(Member member, ClusterView view) {
+        return view.findingsAbout(member).stream()
+                .anyMatch(finding -> finding.isAboutClientPort()
+                        || (finding.is(Symptom.Category.FAULT)
+                                && (finding.id() == DiagnosisId.ROLLED_BACK
+                                        || !view.rolledBackMembers().containsKey(member.id()))));
+    }
+
+    /** Describes the selected findings. Several agents may have made the same one. */
+    private static List<Reason> describe(ClusterView view, AdditionalReasons additional, Predicate<Finding> selection) {
+        Map<Finding.Fact, Reason> reasons = new LinkedHashMap<>();
+        for (Finding finding : view.findings()) {
+            if (selection.test(finding)) {
+                boolean diagnosed = finding.symptom() == Symptom.DOWN
+                        && !finding.isReported()
+                        && additional.diagnosis().isPresent();
+                reasons.putIfAbsent(
+                        finding.fact(),
+                        Reason.problem(ReasonKind.FINDING, finding.describeWithSource(view))
+                                .about(suspects(finding, view))
+                                .consequenceIf(diagnosed || followsFromOwnAddress(finding, view)));
+            }
+        }
+        return List.copyOf(reasons.values());
+    }
+
+    /** Returns whether a failed connection is explained by each of its targets not listening where it should. */
+    private static boolean followsFromOwnAddress(Finding finding, ClusterView view) {
+        return finding.is(Symptom.Category.CONNECTION)
+                && !finding.symptom().isOwnAddress()
+                && !finding.peers().isEmpty()
+                && finding.peers().stream()
+                        .allMatch(peer -> view.findings().stream()
+                                .anyMatch(own -> own.symptom().isOwnAddress()
+                                        && own.member().equals(peer)
+                                        && own.isAboutClientPort() == finding.isAboutClientPort()));
+    }
+
+    private static List<String> suspects(Finding finding, ClusterView view) {
+        return finding.suspects(view).stream().map(MemberId::hex).toList();
+    }
+
+    private static Optional<Reason> describeListAge(ClusterView view) {
+        return view.isListUnconfirmed() && view.members().isPresent()
+                ? Optional.of(Reason.problem(
+                                ReasonKind.MEMBER_LIST,
+                                "The member list is stale (cached "
+                                        + view.listAge().toSeconds() + " s ago).")
+                        .consequenceIf(view.quorum() != Quorum.SERVING))
+                : Optional.empty();
+    }
+
+    private static void addLeaderReasons(ClusterView view, AdditionalReasons additional, List<Reason> reasons) {
+        Map<Member, MemberStatus> statuses = view.statusByMember();
+        Map<MemberId, String> membersByLeader = groupMembersBy(view, MemberStatus::leader);
+        String names = membersByLeader.remove(MemberId.NONE);
+        if (names != null) {
+            List<Member> leaderless = statuses.keySet().stream()
+                    .filter(member ->
+                            view.status(member.id()).orElseThrow().leader().isNone())
+                    .toList();
+            boolean explained = leaderless.stream()
+                    .allMatch(member -> isExplained(member, view) || additional.accountsFor(member, view));
+            reasons.add(Reason.problem(
+                            ReasonKind.LEADER, names + (leaderless.size() == 1 ? " has" : " have") + " no leader.")
+                    .about(leaderless.stream().map(member -> member.id().hex()).toList())
+                    .consequenceIf(explained || lacksQuorum(view)));
+        }
+        if (membersByLeader.size() > 1) {
+            reasons.add(Reason.problem(
+                    ReasonKind.LEADER,
+                    "Members disagree about the leader: "
+                            + formatGroups(membersByLeader, " according to ", id -> name(id, view))));
+        }
+    }
+
+    private static String name(MemberId id, ClusterView view) {
+        return view.find(id).map(view::name).orElse(id.hex());
+    }
+
+    private static void addAlarmReasons(ClusterView view, List<Reason> reasons) {
+        for (Alarm alarm : view.alarms()) {
+            reasons.add(Reason.problem(
+                            ReasonKind.ALARM,
+                            "Alarm " + alarm.kind() + " is active on " + name(alarm.member(), view) + ".")
+                    .about(List.of(alarm.member().hex())));
+        }
+        if (Alarm.mayBeIncomplete(view.alarms())) {
+            reasons.add(
+                    Reason.problem(ReasonKind.ALARM, "More alarms may be active. Any client of etcd can raise them."));
+        }
+        view.alarmsFailure().ifPresent(failure -> {
+            reasons.add(Reason.problem(ReasonKind.ALARM, "Cannot read the alarms: " + failure + ".")
+                    .consequenceIf(view.quorum() != Quorum.SERVING));
+            // A member's status includes its alarms as errors, even without a quorum.
+            view.statusByMember().forEach((member, status) -> {
+                // A missing leader is reported separately.
+                List<String> errors = status.errors().stream()
+                        .filter(error -> !error.equals("etcdserver: no leader")
+                                || !status.leader().equals(MemberId.NONE))
+                        .toList();
+                if (!errors.isEmpty()) {
+                    reasons.add(about(
+                            member,
+                            ReasonKind.ALARM,
+                            view.name(member) + " reports errors: " + String.join("; ", errors)));
+                }
+            });
+        });
+    }
+
+    private static void addVersionReasons(ClusterView view, AdditionalReasons additional, List<Reason> reasons) {
+        Map<String, String> versions = groupMembersBy(view, MemberStatus::version);
+        if (versions.size() > 1 && !additional.upgrading()) {
+            reasons.add(Reason.problem(
+                    ReasonKind.VERSION,
+                    "Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)));
+        }
+        if (view.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
+            reasons.add(Reason.problem(
+                    ReasonKind.VERSION,
+                    "A downgrade is enabled, which keeps the cluster version at the previous minor version."));
+        }
+    }
+
+    private static <K extends Comparable<K>> Map<K, String> groupMembersBy(
+            ClusterView view, Function<MemberStatus, K> classifier) {
+        Map<K, String> groups = new TreeMap<>();
+        view.statusByMember()
+                .forEach((member, status) ->
+                        groups.merge(classifier.apply(status), view.name(member), (a, b) -> a + ", " + b));
+        return groups;
+    }
+
+    private static <K> String formatGroups(Map<K, String> groups, String separator, Function<K, String> formatKey) {
+        return groups.entrySet().stream()
+                .map(entry -> formatKey.apply(entry.getKey()) + separator + entry.getValue())
+                .collect(Collectors.joining("; ", "", "."));
+    }
+
+    private static List<MemberHealth> members(ClusterView view) {
+        return view.observations().stream()
+                .map(observation -> memberHealth(observation, view))
+                .toList();
+    }
+
+    private static MemberHealth memberHealth(MemberObservation observation, ClusterView view) {
+        Member member = observation.member();
+        Optional<String> unhealthyReason = view.unhealthyReason(member);
+        Optional<MemberStatus> status = observation.status();
+        return new MemberHealth(
+                member.id().hex(),
+                member.name(),
+                observation.endpoint().map(URI::toString).orElse(null),
+                verdict(observation, view),
+                status.map(MemberStatus::isLeader).orElse(false),
+                member.learner(),
+                status.map(MemberStatus::raftIndex).orElse(0L),
+                status.map(MemberStatus::raftAppliedIndex).orElse(0L),
+                status.map(MemberStatus::dbSize).orElse(0L),
+                status.map(MemberStatus::dbSizeInUse).orElse(0L),
+                status.map(MemberStatus::version).orElse(""),
+                unhealthyReason.orElse(null));
+    }
+
+    static MemberVerdict verdict(MemberObservation observation, ClusterView view) {
+        Member member = observation.member();
+        if (view.isReportedAsRolledBack(member)) {
+            return MemberVerdict.ROLLED_BACK;
+        }
+        if (!member.isStarted()) {
+            return MemberVerdict.UNSTARTED;
+        }
+        if (observation.status().isEmpty()) {
+            return MemberVerdict.UNREACHABLE;
+        }
+        return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
+    }
+
+    private List<Reason> nodeReasons(HealthObservation observation, Duration age, AdditionalReasons additional) {
+        ClusterView view = observation.cluster();
+        List<Reason> reasons = new ArrayList<>();
+        if (isStale(age)) {
+            reasons.add(Reason.problem(
+                    ReasonKind.AGENT,
+                    "This report is stale: the last health check was " + age.toSeconds() + " s ago."));
+        }
+        reasons.addAll(clusterWideFindings(view));
+        reasons.addAll(describe(
+                view,
+                additional,
+                finding -> !finding.isReported()
+                        && explainsOutage(finding, view)
+                        && (finding.is(Symptom.Category.CONNECTION)
+                                || view.localId().equals(Optional.of(finding.member())))));
+        // With Type=notify, etcd is ready only once it has a quorum.
+        boolean expected = additional.diagnosis().isPresent()
+                || view.localMember()
+                        .filter(member -> additional.accountsFor(member, view))
+                        .isPresent()
+                || (lacksQuorum(view)
+                        && observation
+                                .unit()
+                                .filter(UnitState::isAwaitingReadiness)
+                                .isPresent());
+        unitProblem(observation)
+                .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.UNIT, message)
+                        .consequenceIf(expected && observation.unit().isPresent())));
+        boolean explained = view.clusterMismatch().isEmpty()
+                && view.localMember()
+                        .filter(member -> isExplained(member, view))
+                        .isPresent();
+        if (!explained && !isUnavailableBecauseUnitIsDown(observation)) {
+            reasons.addAll(localMemberProblems(view, additional));
+        }
+        reasons.addAll(additional.node());
+        describeListAge(view).ifPresent(reasons::add);
+        return reasons;
+    }
+
+    private NodeHealth nodeHealth(HealthObservation observation, Duration age, List<Reason> reasons) {
+        ClusterView view = observation.cluster();
+        Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
+        Verdict verdictOtherwise = observation.unit().map(UnitState::isActive).orElse(true)
+                ? verdictWithoutResponse(view)
+                : Verdict.UNAVAILABLE;
+        return new NodeHealth(
+                view.localId().map(MemberId::hex).orElse(null),
+                view.localMember().map(Member::name).orElse(""),
+                node.host(),
+                localMemberProblems(view, AdditionalReasons.NONE).isEmpty() ? verdictIfAvailable : verdictOtherwise,
+                messages(reasons),
+                toUnitView(observation.unit()),
+                observation.observedAt().toString(),
+                age.toMillis(),
+                isStale(age),
+                node.agentVersion());
+    }
+
+    /** Returns whether the state of the unit fully explains the local member's problems. */
+    private static boolean isUnavailableBecauseUnitIsDown(HealthObservation observation) {
+        ClusterView view = observation.cluster();
+        Member member = view.localMember().orElse(null);
+        return member != null
+                && observation.unit().map(UnitState::isDown).orElse(false)
+                && view.status(member.id()).isEmpty()
+                && view.clusterMismatch().isEmpty()
+                && !view.rolledBackMembers().containsKey(member.id());
+    }
+
+    private Optional<String> unitProblem(HealthObservation observation) {
+        UnitState unit = observation.unit().orElse(null);
+        if (unit == null) {
+            return Optional.of("Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage());
+        }
+        ClusterView view = observation.cluster();
+        boolean removed = view.localId().map(view::confirmsAbsenceOf).orElse(false);
+        if (unit.isActive() || ((removed || view.originalId().isPresent()) && unit.isDown())) {
+            return Optional.empty();
+        }
+        String restarts =
+                unit.describeRestarts().map(description -> "; " + description).orElse("");
+
+        return Optional.of(unit.describe(node.unitName()) + restarts + ".");
+    }
+
+    private static List<Reason> localMemberProblems(ClusterView view, AdditionalReasons additional) {
+        if (view.clusterMismatch().isPresent()) {
+            return List.of(Reason.problem(
+                    ReasonKind.OTHER_CLUSTER, view.clusterMismatch().get().describe()));
+        }
+        if (view.localMember().isPresent()) {
+            return memberProblems(view, view.localMember().get(), additional);
+        }
+        boolean expected = additional.diagnosis().isPresent()
+                || (view.localId().isEmpty() && view.originalId().isEmpty() && lacksQuorum(view));
+        return List.of(
+                Reason.problem(ReasonKind.MEMBER, describeUnlistedHost(view)).consequenceIf(expected));
+    }
+
+    private static String describeUnlistedHost(ClusterView view) {
+        MemberId local = view.localId().orElse(null);
+        if (local == null) {
+            return view.originalId()
+                    .flatMap(view::find)
+                    .map(HostIdentity::describeCopyOf)
+                    .orElse("The local etcd has not responded yet, so its member ID is unknown.");
+        }
+        MemberList list = view.members().orElse(null);
+        if (list == null) {
+            return "The local member " + local.hex() + " returned no member list, and none is cached.";
+        }
+        return view.confirmsAbsenceOf(local)
+                ? "This host has left cluster " + list.clusterId().hex() + " or was removed from it."
+                : "The local member " + local.hex() + " is not on the member list of cluster "
+                        + list.clusterId().hex() + ": it was removed, or belongs to another cluster.";
+    }
+
+    private static List<Reason> memberProblems(ClusterView view, Member member, AdditionalReasons additional) {
+        List<Reason> reasons = new ArrayList<>();
+        String rollback = view.rolledBackMembers().get(member.id());
+        if (rollback != null) {
+            reasons.add(about(member, ReasonKind.MEMBER, rollback + ".")
+                    .consequenceIf(
+                            view.isLocal(member) && additional.diagnosis().isPresent()));
+        }
+        // Without a quorum, no read succeeds, and a starting member does not respond.
+        boolean expected = additional.accountsFor(member, view)
+                || view.replacementCluster().isPresent()
+                || (view.quorum() == Quorum.UNKNOWN && additional.diagnosis().isPresent())
+                || (member.isStarted() && isMissing(member, view))
+                || (lacksQuorum(view)
+                        && (view.isLocal(member) || view.status(member.id()).isPresent()));
+        boolean silent = member.isStarted() && !view.isLocal(member) && view.liveness(member) == Liveness.UNKNOWN;
+        view.unavailableReason(member, view.name(member))
+                .map(message -> silent
+                        ? view.name(member) + " is unreachable on all of its ports: its host is down or cut off"
+                        : message)
+                .ifPresent(message -> reasons.add(
+                        about(member, ReasonKind.MEMBER, message + ".").consequenceIf(expected || rollback != null)));
+        return reasons;
+    }
+
+    private UnitView toUnitView(Optional<UnitState> unit) {
+        return unit.map(state -> new UnitView(
+                        node.unitName(),
+                        node.unitKind(),
+                        state.activeState().wireName(),
+                        state.subState(),
+                        state.invocationId().orElse(null),
+                        state.since().map(Instant::toString).orElse(null),
+                        state.mainPid(),
+                        state.result().wireName()))
+                .orElseGet(() ->
+                        new UnitView(node.unitName(), node.unitKind(), "unknown", "unknown", null, null, 0, "unknown"));
+    }
+}

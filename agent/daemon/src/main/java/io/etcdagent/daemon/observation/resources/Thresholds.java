@@ -1,0 +1,510 @@
+package io.etcdagent.daemon.observation.resources;
+
+import static java.util.Comparator.comparing;
+import static java.util.Comparator.comparingDouble;
+import static java.util.Comparator.comparingLong;
+
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.daemon.etcd.tls.CertificateInfo;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.resources.DatabaseHistory.UncompactedPeriod;
+import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
+import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.ReadDatabase;
+import io.etcdagent.protocol.Action.SearchLog;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Action.StartRollout;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Evaluates the detailed checks from cached measurements. Makes no requests and does not affect gates.
+ *
+ * @param thresholds the thresholds of the enabled checks
+ * @param latest the latest measurement, or empty before the first one
+ * @param age the age of that measurement
+ * @param now the wall-clock time
+ */
+public record Thresholds(
+        Map<Check, Double> thresholds,
+        ClusterView cluster,
+        Optional<NodeMeasurements> latest,
+        Duration age,
+        Instant now,
+        Spelling spelling) {
+
+    /**
+     * The pointer to the runbook for replacing a CA. etcd reloads certificates and keys on every handshake, but CA
+     * files only at startup (etcd issue 11555).
+     */
+    public static final String CA_ROTATION_GUIDE = "To replace a CA, see " + Runbook.CERTIFICATES;
+
+    /** The age beyond which a measurement is stale: three times the measurement interval. */
+    private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);
+
+    /** The least free space with which etcd will not soon fail: two WAL segments, which it preallocates. */
+    private static final long MIN_FREE_BYTES = 128L << 20;
+
+    /** The usage of the quota, or of the open file limit, at which the check becomes critical. */
+    private static final double CRITICAL_PERCENT = 95;
+
+    /** The database size below which fragmentation is harmless (upstream alert etcdDatabaseHighFragmentationRatio). */
+    private static final long MIN_FRAGMENTATION_DB_SIZE = 100L << 20;
+
+    /** The estimated time until the quota is reached below which the check warns, regardless of current usage. */
+    private static final Duration MIN_TIME_UNTIL_QUOTA = Duration.ofDays(1);
+
+    /** The longest meaningful estimate of the time until the quota is reached. */
+    private static final Duration MAX_TIME_UNTIL_QUOTA = Duration.ofDays(3 * 365);
+
+    /** The growth below which a database is considered idle, and needs no compaction. */
+    private static final long MIN_GROWTH_BYTES = 1L << 20;
+
+    /**
+     * How long until a first compaction is overdue. It is shorter than a day, because a database that was never
+     * compacted is assumed to have no daily compaction job.
+     */
+    private static final Duration FIRST_COMPACTION_TIMEOUT = Duration.ofHours(3);
+
+    /** The period over which latencies are evaluated, as in etcd's upstream alerting rules. */
+    private static final Duration LATENCY_WINDOW = Duration.ofMinutes(5);
+
+    /** How many samples it takes to report a high latency. With fewer, the p99 equals the maximum. */
+    private static final long MIN_SAMPLES = 100;
+
+    /** The number of file descriptors that etcd reserves for internal use. */
+    private static final long RESERVED_FILE_DESCRIPTORS = 150;
+
+    private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
+
+    /** Thrown when a check cannot be evaluated. The message states the reason. */
+    private static final class NoResultException extends Exception {
+
+        private static final long serialVersionUID = 1;
+
+        NoResultException(String reason) {
+            super(reason);
+        }
+    }
+
+    /** Returns the results of all enabled checks. */
+    List<CheckView> views() {
+        return Stream.of(Check.values())
+                .filter(thresholds::containsKey)
+                .map(this::view)
+                .toList();
+    }
+
+    private CheckView view(Check check) {
+        try {
+            return switch (check) {
+                case DISK_FREE -> diskFree();
+                case QUOTA_USAGE -> quotaUsage();
+                case COMPACTION -> compaction();
+                case FRAGMENTATION -> fragmentation();
+                case FSYNC_LATENCY -> latency(check, "WAL fsync", EtcdMetrics::walFsync);
+                case COMMIT_LATENCY -> latency(check, "Backend commit", EtcdMetrics::backendCommit);
+                case LEADER_CHANGES -> leaderChanges();
+                case RAFT_LAG -> raftLag();
+                case CERTIFICATE_EXPIRY -> certificateExpiry();
+                case OPEN_FILES -> openFiles();
+            };
+        } catch (NoResultException e) {
+            return view(check, CheckState.UNKNOWN, "No result: " + e.getMessage() + ".", null);
+        }
+    }
+
+    /** Builds a result that is critical if {@code critical} is set, or else a warning if the threshold is violated. */
+    private CheckView evaluate(Check check, double value, boolean critical, String message, Step... remedy) {
+        return view(check, state(check.isViolated(value, threshold(check)), critical), message, value, remedy);
+    }
+
+    private static CheckState state(boolean warning, boolean critical) {
+        return critical ? CheckState.CRITICAL : warning ? CheckState.WARNING : CheckState.OK;
+    }
+
+    /** Returns a passing result without a value. */
+    private CheckView ok(Check check, String message) {
+        return view(check, CheckState.OK, message, null);
+    }
+
+    private CheckView view(Check check, CheckState state, String message, @Nullable Double value, Step... remedy) {
+        return new CheckView(
+                check.id(),
+                state,
+                message,
+                value,
+                thresholds.get(check),
+                check.unit(),
+                check.rationale(),
+                state == CheckState.WARNING || state == CheckState.CRITICAL
+                        ? spelling.spell(List.of(remedy))
+                        : List.of());
+    }
+
+    private double threshold(Check check) {
+        return thresholds.getOrDefault(check, 0.0);
+    }
+
+    private CheckView diskFree() throws NoResultException {
+        List<DiskSpace> disks = requireMeasurement().disks();
+        Optional<String> failure =
+                disks.stream().flatMap(disk -> disk.failure().stream()).findFirst();
+        if (failure.isPresent()) {
+            throw new NoResultException(failure.get());
+        }
+        DiskSpace disk = disks.stream()
+                .min(comparing((DiskSpace candidate) -> candidate.free() >= MIN_FREE_BYTES)
+                        .thenComparingDouble(DiskSpace::freePercent))
+                .orElseThrow(() -> new NoResultException("etcd's data directory is unknown"));
+        return evaluate(
+                Check.DISK_FREE,
+                disk.freePercent(),
+                disk.free() < MIN_FREE_BYTES,
+                FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " is free on "
+                        + disk.directory() + " (" + formatPercent(disk.freePercent()) + ", threshold "
+                        + formatPercent(threshold(Check.DISK_FREE)) + ").",
+                Step.manual("Enlarge the file system or delete unrelated files. Never delete anything in member/"),
+                Step.here(
+                        "To check the disk usage",
+                        new Shell("du -xh --max-depth=2 " + ShellWords.quote(disk.directory()) + " | sort -h")));
+    }
+
+    /** Checks the database size against the quota. etcd counts the whole file, including free pages. */
+    private CheckView quotaUsage() throws NoResultException {
+        // The quota is fixed while etcd runs, so an old measurement is still valid.
+        NodeMeasurements node = latest.orElseThrow(Thresholds::noMeasurementException);
+        OptionalLong quota = node.quota();
+        if (quota.isEmpty()) {
+            throw new NoResultException("the quota is not in etcd's metrics or configuration"
+                    + node.etcdMetricsFailure()
+                            .map(reason -> " (" + reason + ")")
+                            .orElse(""));
+        }
+        if (quota.getAsLong() <= 0) {
+            return ok(Check.QUOTA_USAGE, "This member has no quota.");
+        }
+        long size = cluster.localId()
+                .flatMap(cluster::status)
+                .map(MemberStatus::dbSize)
+                .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
+        double usedPercent = 100.0 * size / quota.getAsLong();
+        // Inspect the file rather than the live keys, because old revisions often take up most of the space.
+        Action showPrefixes = node.disks().isEmpty()
+                ? Show.PREFIXES
+                : new ReadDatabase(
+                        "prefixes", MemberFiles.databaseFile(node.disks().get(0).directory()));
+        Optional<Duration> timeLeft = timeUntilQuota(node);
+        boolean warning = Check.QUOTA_USAGE.isViolated(usedPercent, threshold(Check.QUOTA_USAGE))
+                || timeLeft.filter(time -> time.compareTo(MIN_TIME_UNTIL_QUOTA) < 0)
+                        .isPresent();
+        return view(
+                Check.QUOTA_USAGE,
+                state(warning, usedPercent >= CRITICAL_PERCENT),
+                "Database size is " + FileSize.format(size) + " of a " + FileSize.format(quota.getAsLong()) + " quota ("
+                        + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
+                        + ")." + describeEstimate(timeLeft),
+                usedPercent,
+                Step.manual("Delete keys and compact old revisions, or increase --quota-backend-bytes on all members"),
+                Step.here("To find the largest keys", showPrefixes),
+                Step.here("To reclaim the space after a compaction", StartRollout.of(RolloutKind.DEFRAGMENT)));
+    }
+
+    private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
+        long quota = node.quota().orElse(0);
+        return node.history().timeUntil(quota).filter(time -> quota > 0 && time.compareTo(MAX_TIME_UNTIL_QUOTA) < 0);
+    }
+
+    private static String describeEstimate(Optional<Duration> timeUntilQuota) {
+        return timeUntilQuota
+                .map(time -> " At the current growth rate, the quota will be reached in "
+                        + formatDuration(seconds(time)) + ".")
+                .orElse("");
+    }
+
+    /** Checks that a growing database is compacted, either by etcd or by a client such as the Kubernetes API server. */
+    private CheckView compaction() throws NoResultException {
+        NodeMeasurements node = requireMeasurement();
+        if (node.autoCompaction()) {
+            // After a leader change, etcd waits a full retention period, possibly days, before it compacts.
+            return ok(Check.COMPACTION, "Automatic compaction is enabled.");
+        }
+        UncompactedPeriod period = node.history()
+                .uncompactedPeriod()
+                .orElseThrow(() -> new NoResultException(
+                        node.etcdMetricsFailure().orElse("etcd has not reported its compacted revision")));
+        boolean neverCompacted = period.compactRevision() == 0;
+        double seconds = seconds(period.duration());
+        boolean overdue = Check.COMPACTION.isViolated(seconds, threshold(Check.COMPACTION))
+                || (neverCompacted && period.duration().compareTo(FIRST_COMPACTION_TIMEOUT) > 0);
+        boolean warning = overdue && period.growthBytes() >= MIN_GROWTH_BYTES;
+        String compacted = neverCompacted
+                ? "The database has never been compacted"
+                : "The database was last compacted at revision " + period.compactRevision();
+        return view(
+                Check.COMPACTION,
+                state(warning, false),
+                warning
+                        ? compacted + ", and has grown by " + FileSize.format(period.growthBytes()) + " in the last "
+                                + formatDuration(seconds) + " without a compaction."
+                                + describeEstimate(timeUntilQuota(node))
+                        : compacted + ".",
+                seconds,
+                Step.manual("Unless clients need older revisions, set auto-compaction-mode to periodic and"
+                        + " auto-compaction-retention to 1h on all members (in etcd's config file if it has one, otherwise as"
+                        + " flags or ETCD_* variables)"),
+                Step.here("To apply that to one member at a time", StartRollout.of(RolloutKind.RESTART)));
+    }
+
+    private CheckView fragmentation() {
+        // etcd 3.3 does not report the size in use, which then reads as 0.
+        Optional<Map.Entry<Member, MemberStatus>> worst = cluster.statusByMember().entrySet().stream()
+                .filter(entry -> entry.getValue().dbSizeInUse() > 0)
+                .filter(entry -> entry.getValue().dbSize() >= MIN_FRAGMENTATION_DB_SIZE)
+                .max(comparingDouble(entry -> fragmentationPercent(entry.getValue())));
+        if (worst.isEmpty()) {
+            return ok(Check.FRAGMENTATION, "No member reports a database larger than 100 MiB.");
+        }
+        MemberStatus status = worst.get().getValue();
+        return evaluate(
+                Check.FRAGMENTATION,
+                fragmentationPercent(status),
+                false,
+                "Fragmentation is " + formatPercent(fragmentationPercent(status)) + " on "
+                        + worst.get().getKey().label() + ": "
+                        + FileSize.format(status.dbSize() - status.dbSizeInUse()) + " of "
+                        + FileSize.format(status.dbSize())
+                        + " is unused (threshold " + formatPercent(threshold(Check.FRAGMENTATION)) + ").",
+                Step.here("Defragment the members one at a time", StartRollout.of(RolloutKind.DEFRAGMENT)));
+    }
+
+    private static double fragmentationPercent(MemberStatus status) {
+        return 100.0 * (status.dbSize() - status.dbSizeInUse()) / status.dbSize();
+    }
+
+    private CheckView latency(Check check, String operation, Function<EtcdMetrics, Histogram> histogramGetter)
+            throws NoResultException {
+        List<EtcdMetrics> samples = metrics(LATENCY_WINDOW);
+        Histogram histogram = histogramGetter.apply(last(samples)).since(histogramGetter.apply(samples.get(0)));
+        if (histogram.count() <= 0) {
+            return ok(check, "No writes in the last " + formatWindow(samples) + ".");
+        }
+        double p99 = histogram.quantile(0.99);
+        if (histogram.count() < MIN_SAMPLES && check.isViolated(p99, threshold(check))) {
+            throw new NoResultException(
+                    "too few samples (" + histogram.count() + " in the last " + formatWindow(samples) + ")");
+        }
+        return evaluate(
+                check,
+                p99,
+                false,
+                operation + " p99 is " + formatDuration(p99) + " (threshold " + formatDuration(threshold(check)) + ").",
+                Step.here("Check for competing I/O", new Shell("iostat -x 5 3; pidstat -d 5 3")),
+                Step.here(
+                        "Move etcd's data to a dedicated disk, or raise its I/O priority",
+                        new Shell("ionice -c2 -n0 -p $(pgrep -x etcd)")));
+    }
+
+    private CheckView leaderChanges() throws NoResultException {
+        List<EtcdMetrics> samples = metrics(NodeMonitor.METRICS_RETENTION);
+        // The first election after startup is not a leader change.
+        double baseline = Math.max(1, samples.get(0).leaderChanges());
+        long changes = (long) Math.max(0, last(samples).leaderChanges() - baseline);
+        return evaluate(
+                Check.LEADER_CHANGES,
+                (double) changes,
+                false,
+                changes + (changes == 1 ? " leader change" : " leader changes") + " in the last "
+                        + formatWindow(samples) + " (threshold " + formatNumber(threshold(Check.LEADER_CHANGES)) + ").",
+                Step.here(
+                        "The usual causes are slow disks and networks. Check etcd's log",
+                        new SearchLog("lost leader|elected leader|slow")));
+    }
+
+    /** Checks the lag of the slowest voter. Learners are excluded, because they may still be catching up. */
+    private CheckView raftLag() throws NoResultException {
+        // An applied index of 0 means that the field was not sent.
+        Map.Entry<Member, MemberStatus> slowest = cluster.statusByMember().entrySet().stream()
+                .filter(entry -> !entry.getKey().learner() && entry.getValue().raftAppliedIndex() > 0)
+                .min(comparingLong(entry -> entry.getValue().raftAppliedIndex()))
+                .orElseThrow(() -> new NoResultException("no member reports its applied index"));
+        long lag = Math.max(0, cluster.maxCommitIndex() - slowest.getValue().raftAppliedIndex());
+        return evaluate(
+                Check.RAFT_LAG,
+                (double) lag,
+                false,
+                "Maximum raft lag is " + lag + " entries, on "
+                        + slowest.getKey().label() + " (threshold " + formatNumber(threshold(Check.RAFT_LAG)) + ").",
+                Step.at(Place.named(slowest.getKey().hostName()), "To check that member's disk and CPU", Show.CHECKS));
+    }
+
+    /**
+     * Checks certificate expiry. The result is critical if a file is about to become unusable because the leaf
+     * certificate or the last trusted CA expires. Other certificates in a file, such as an old or intermediate CA, only
+     * cause a warning.
+     */
+    private CheckView certificateExpiry() throws NoResultException {
+        List<CertificateFile> files = requireMeasurement().certificates();
+        double minSecondsLeft = Double.MAX_VALUE;
+        int certificateCount = 0;
+        String nextExpiry = "";
+        List<String> expiring = new ArrayList<>();
+        for (CertificateFile file : files) {
+            for (CertificateInfo certificate : file.certificates()) {
+                double secondsLeft = seconds(Duration.between(now, certificate.notAfter()));
+                String subject = file.certificates().size() > 1 ? " (" + certificate.subject() + ")" : "";
+                String description = file.file()
+                        + subject
+                        + (secondsLeft < 0 ? " expired at " : " expires at ")
+                        + certificate.notAfter();
+                certificateCount++;
+                if (secondsLeft < minSecondsLeft) {
+                    minSecondsLeft = secondsLeft;
+                    nextExpiry = description;
+                }
+                if (Check.CERTIFICATE_EXPIRY.isViolated(secondsLeft, threshold(Check.CERTIFICATE_EXPIRY))) {
+                    expiring.add(description);
+                }
+            }
+        }
+        Optional<String> readError =
+                files.stream().flatMap(file -> file.readError().stream()).findFirst();
+        if (expiring.isEmpty() && readError.isPresent()) {
+            throw new NoResultException(readError.get());
+        }
+        if (certificateCount == 0) {
+            return ok(Check.CERTIFICATE_EXPIRY, "No certificate is in use.");
+        }
+        Instant criticalCutoff = now.plus(CRITICAL_EXPIRY_WINDOW);
+        return evaluate(
+                Check.CERTIFICATE_EXPIRY,
+                minSecondsLeft,
+                files.stream().flatMap(file -> file.expiry().stream()).anyMatch(criticalCutoff::isAfter),
+                expiring.isEmpty()
+                        ? "Next certificate to expire (" + certificateCount + " checked): " + nextExpiry + "."
+                        : String.join(". ", expiring) + ".",
+                new Step(
+                        Place.HERE,
+                        "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart",
+                        spelling.supervisor() == Supervisor.KUBELET
+                                ? List.of(KubeadmSpelling.RENEW_CERTIFICATES)
+                                : List.of(),
+                        null),
+                Step.manual(CA_ROTATION_GUIDE));
+    }
+
+    private CheckView openFiles() throws NoResultException {
+        ProcessStats etcd = process();
+        long maxFiles = Math.max(1, etcd.maxOpenFiles() - RESERVED_FILE_DESCRIPTORS);
+        double usedPercent = 100.0 * etcd.openFiles() / maxFiles;
+        return evaluate(
+                Check.OPEN_FILES,
+                usedPercent,
+                usedPercent > CRITICAL_PERCENT,
+                "etcd has " + etcd.openFiles() + " of " + maxFiles + " usable file descriptors open ("
+                        + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.OPEN_FILES))
+                        + ").",
+                spelling.supervisor() == Supervisor.KUBELET
+                        ? Step.manual("Raise LimitNOFILE= of the container runtime")
+                        : Step.here(
+                                "Set LimitNOFILE=65536 in the unit's [Service] section, and reload the unit. Then",
+                                Operate.RESTART),
+                Step.here("To list the connected clients", new Shell("ss -tnp 'sport = :2379'")));
+    }
+
+    /** Returns the latest measurement, or throws if it is missing or stale. */
+    private NodeMeasurements requireMeasurement() throws NoResultException {
+        NodeMeasurements node = latest.orElseThrow(Thresholds::noMeasurementException);
+        if (age.compareTo(MAX_MEASUREMENT_AGE) > 0) {
+            throw new NoResultException("no measurement has completed for " + formatDuration(seconds(age))
+                    + ". Check etcd's disk and the agent's log");
+        }
+        return node;
+    }
+
+    private static NoResultException noMeasurementException() {
+        return new NoResultException("the first measurement has not completed yet");
+    }
+
+    private ProcessStats process() throws NoResultException {
+        return requireMeasurement()
+                .process()
+                .orElseThrow(
+                        () -> new NoResultException("the last measurement found no etcd process of the agent's user"));
+    }
+
+    /** Returns the scrapes within the window, oldest first. Throws if there are fewer than two. */
+    private List<EtcdMetrics> metrics(Duration window) throws NoResultException {
+        NodeMeasurements node = requireMeasurement();
+        if (node.etcdMetricsFailure().isPresent()) {
+            throw new NoResultException(node.etcdMetricsFailure().get());
+        }
+        List<EtcdMetrics> samples = node.etcdMetrics().stream()
+                .filter(candidate ->
+                        last(node.etcdMetrics()).timestampNanos() - candidate.timestampNanos() <= window.toNanos())
+                .toList();
+        if (samples.size() < 2) {
+            throw new NoResultException("waiting for a second scrape of etcd's metrics");
+        }
+        return samples;
+    }
+
+    private static EtcdMetrics last(List<EtcdMetrics> metrics) {
+        return metrics.get(metrics.size() - 1);
+    }
+
+    private static String formatWindow(List<EtcdMetrics> metrics) {
+        return formatDuration((last(metrics).timestampNanos() - metrics.get(0).timestampNanos()) / 1e9);
+    }
+
+    private static double seconds(Duration duration) {
+        return duration.toMillis() / 1e3;
+    }
+
+    private static String formatPercent(double percent) {
+        return formatNumber(percent) + "%";
+    }
+
+    /** Formats a duration in the largest unit that yields a value of at least two. */
+    private static String formatDuration(double seconds) {
+        if (seconds < 120) {
+            return seconds < 1 ? formatNumber(seconds * 1000) + " ms" : formatNumber(seconds) + " s";
+        }
+        long minutes = (long) seconds / 60;
+        if (minutes < 120) {
+            return minutes + " min";
+        }
+        return minutes < 2880 ? minutes / 60 + " h" : minutes / 1440 + " d";
+    }
+
+    /** Formats a number with at most one decimal. */
+    private static String formatNumber(double value) {
+        return String.format(Locale.ROOT, "%.1f", value).replaceFirst("\\.0$", "");
+    }
+}

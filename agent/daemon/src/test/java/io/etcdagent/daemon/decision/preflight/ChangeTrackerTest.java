@@ -1,0 +1,349 @@
+package io.etcdagent.daemon.decision.preflight;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+
+import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.settings.EtcdCommand;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.testkit.TestCertificates;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+final class ChangeTrackerTest {
+
+    private static final String SECRET = "made-up-secret";
+    private static final ClusterView WELL = ClusterFixture.of(3).cluster();
+    private static final ClusterView DOWN =
+            ClusterFixture.withLeader(3, 2).unreachable(1).cluster();
+
+    private final AtomicLong nanos = new AtomicLong();
+    private final Time time = new FakeTime(nanos::get, () -> Instant.now().plusNanos(nanos.get()));
+    private final Map<String, String> variables = new TreeMap<>();
+
+    @TempDir
+    private Path directory;
+
+    private Path certificate;
+    private ChangeTracker tracker;
+    private int starts;
+    private boolean inMaintenance;
+    private Optional<NextStart.Pod> pod = Optional.empty();
+    private Optional<EtcdSettings> running = Optional.empty();
+    private List<ConfigProblem> errors = List.of();
+    private List<ConfigProblem> unreadableFiles = List.of();
+
+    @BeforeEach
+    void seeMemberWork() throws IOException {
+        certificate = Files.writeString(directory.resolve("member.pem"), "old");
+        variables.putAll(Map.of(
+                "ETCD_CERT_FILE",
+                certificate.toString(),
+                "ETCD_NAME",
+                "m1",
+                "ETCD_ROOT_PASSWORD",
+                SECRET,
+                "TOKEN",
+                SECRET));
+        restartAgent();
+        assertEquals(List.of(), check(WELL, ActiveState.ACTIVE));
+    }
+
+    private void restartAgent() {
+        // Without a process, nothing counts as pending.
+        PendingRestartCheck pending = new PendingRestartCheck(
+                new FakeUnit(),
+                this::nextStart,
+                pid -> {
+                    throw new IOException("no process");
+                },
+                directory,
+                time);
+        tracker = new ChangeTracker(this::nextStart, pending, directory, time);
+    }
+
+    private NextStart nextStart() {
+        Map<String, SourcedValue<String>> environment = new TreeMap<>();
+        variables.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in etcd.env")));
+        EtcdCommand command =
+                new EtcdCommand(List.of(directory.resolve("etcd").toString()), "in the test", environment, false);
+        return new NextStart(
+                "etcd.service",
+                command,
+                EtcdSettings.of(command, directory),
+                Optional.empty(),
+                running,
+                new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty(), pod),
+                Optional.empty(),
+                false,
+                errors,
+                unreadableFiles);
+    }
+
+    private List<String> check(ClusterView view, ActiveState state) {
+        return tracker.check(view, ClusterFixture.unit(state, Optional.of("run" + starts)), inMaintenance, true)
+                .map(finding -> finding.clues().details())
+                .orElse(List.of());
+    }
+
+    private void restartWith(String name, String value) {
+        variables.put(name, value);
+        starts++;
+    }
+
+    @Test
+    void check_changedSetting_isShownAfterRestartOfAgent() {
+        restartWith("ETCD_NAME", "m9");
+        restartAgent();
+
+        assertEquals(List.of("ETCD_NAME in etcd.env is \"m9\", and was \"m1\"."), check(DOWN, ActiveState.FAILED));
+    }
+
+    @Test
+    void check_secrets_areNeitherShownNorStored() throws IOException {
+        restartWith("ETCD_ROOT_PASSWORD", "other-" + SECRET);
+        restartWith("HTTPS_PROXY", "http://user:" + SECRET + "@proxy");
+        restartWith("ETCD_LISTEN_PEER_URLS", "http://user:" + SECRET + "@host:1");
+
+        restartWith("ETCD_NAME", "m1\nETCD_OTHER=" + SECRET);
+
+        List<String> details = check(DOWN, ActiveState.FAILED);
+
+        assertEquals(4, details.size());
+        assertFalse((details + Files.readString(directory.resolve("last-good.json"))).contains(SECRET));
+    }
+
+    private Path workWithManifest(String text, String image) {
+        Path lastGood = directory.resolve("last-good-manifest.yaml");
+        pod = Optional.of(new NextStart.Pod(Path.of("etcd.yaml"), text, image, lastGood, List.of()));
+        starts++;
+        check(WELL, ActiveState.ACTIVE);
+        return lastGood;
+    }
+
+    private void passProbation() {
+        nanos.addAndGet(ChangeTracker.PROBATION.toNanos() + 1);
+        check(WELL, ActiveState.ACTIVE);
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "etcd:1 | m1 | etcd.yaml has other content.",
+                "etcd:2 | m1 | The image in etcd.yaml is \"etcd:2\", and was \"etcd:1\".",
+                "etcd:1 | m9 | ETCD_NAME in etcd.env is \"m9\", and was \"m1\"."
+            })
+    void check_changedManifest_namesMostSpecificPartAndKeepsFormerText(String image, String name, String expected)
+            throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        restartWith("ETCD_NAME", name);
+        workWithManifest("bad", image);
+
+        assertEquals(List.of(expected), check(DOWN, ActiveState.FAILED));
+        assertEquals("good", Files.readString(lastGood));
+    }
+
+    @Test
+    void check_memberWorksBesideInvalidManifest_keepsFormerText() throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        errors = List.of(ConfigProblem.blocking("not YAML"));
+        workWithManifest("bad", "etcd:1");
+        passProbation();
+
+        assertEquals("good", Files.readString(lastGood));
+    }
+
+    @Test
+    void check_memberWorksBesideStrayCopy_keepsFormerText() throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        pod = Optional.of(new NextStart.Pod(
+                Path.of("etcd.yaml"), "bad", "etcd:typo", lastGood, List.of(Path.of("etcd.yaml.bak"))));
+        starts++;
+        check(WELL, ActiveState.ACTIVE);
+        passProbation();
+
+        assertEquals("good", Files.readString(lastGood));
+    }
+
+    private void workWith(String name, String value) {
+        restartWith(name, value);
+        check(WELL, ActiveState.ACTIVE);
+        passProbation();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, 0", "1, 0", "false, 1"})
+    void check_forceNewClusterRemovedWithoutRestart_isNoSuspect(String value, int expectedChanges) {
+        workWith("ETCD_FORCE_NEW_CLUSTER", value);
+        running = Optional.of(nextStart().settings());
+        variables.remove("ETCD_FORCE_NEW_CLUSTER");
+        for (int minute = 0; minute < 10; minute++) {
+            passProbation();
+        }
+        running = Optional.empty();
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, false", "false, true"})
+    void check_fileOfFormerRelease_isUsedUnlessItForcesNewCluster(boolean forced, boolean used) throws IOException {
+        Files.writeString(directory.resolve("last-good.json"), """
+                {"version": 1, "salt": "s", "etcdVersion": "%s", "parts": {"ETCD_FORCE_NEW_CLUSTER":
+                  {"item": "ETCD_FORCE_NEW_CLUSTER", "origin": "etcd.env", "state": "\\"%s\\"", "digest": "00"}}}
+                """.formatted(
+                        WELL.statuses().findFirst().orElseThrow().version(), forced));
+        restartAgent();
+
+        assertEquals(used, !check(DOWN, ActiveState.FAILED).isEmpty());
+    }
+
+    @Test
+    void check_manifestWithForceNewCluster_isNotSaved() throws IOException {
+        Path lastGood = workWithManifest("good", "etcd:1");
+        passProbation();
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
+        workWithManifest("forced", "etcd:1");
+        passProbation();
+
+        assertEquals("good", Files.readString(lastGood));
+    }
+
+    @Test
+    void check_upgradeWithNewSetting_isSuspectOnlyWhileFormerVersionIsKnownToFit() throws IOException {
+        Files.writeString(directory.resolve("etcd"), "new");
+        restartWith("ETCD_FEATURE_GATES", "New=true");
+        ClusterFixture cluster = ClusterFixture.withLeader(3, 2).unreachable(1);
+
+        assertEquals(
+                2,
+                check(cluster.version(2, "3.9.0").cluster(), ActiveState.FAILED).size());
+        assertEquals(List.of(), check(cluster.version(3, "3.9.0").cluster(), ActiveState.FAILED));
+        assertEquals(List.of(), check(cluster.unreachable(2).unreachable(3).cluster(), ActiveState.FAILED));
+    }
+
+    @Test
+    void check_replacedCertificate_isSuspectUntilFormerOneExpires() throws IOException {
+        Path issued = TestCertificates.create(directory)
+                .issue("m1", List.of("DNS:m1"))
+                .certificate();
+        workWith("ETCD_CERT_FILE", issued.toString());
+        Files.writeString(issued, "new");
+        restartAgent();
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
+
+        nanos.addAndGet(Duration.ofDays(50_000).toNanos());
+
+        assertEquals(List.of(), check(DOWN, ActiveState.FAILED));
+    }
+
+    @Test
+    void check_otherCertificatePath_isSuspectUntilFormerFileIsDeleted() throws IOException {
+        restartWith("ETCD_CERT_FILE", directory.resolve("new.pem").toString());
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
+
+        Files.delete(certificate);
+
+        assertEquals(List.of(), check(DOWN, ActiveState.FAILED));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, 1", "false, 0"})
+    void check_otherPeerUrl_isSuspectOnlyIfFormerOneIsListed(boolean formerIsListed, int expectedChanges) {
+        String listed = ClusterFixture.peerUrl(1).toString();
+        workWith("ETCD_INITIAL_ADVERTISE_PEER_URLS", formerIsListed ? listed : "http://192.0.2.1:1");
+        restartWith("ETCD_INITIAL_ADVERTISE_PEER_URLS", formerIsListed ? "http://192.0.2.1:1" : listed);
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+
+    @Test
+    void check_unreadFileBesideRunningEtcd_isNoChange() {
+        running = Optional.of(nextStart().settings());
+        variables.clear();
+        unreadableFiles = List.of(ConfigProblem.blocking("permission denied"));
+
+        assertEquals(List.of(), check(DOWN, ActiveState.ACTIVE));
+    }
+
+    @Test
+    void check_emptiedFile_isShownOnlyWhileUnwell() throws IOException {
+        Files.writeString(certificate, "");
+        starts++;
+
+        assertEquals(List.of(), check(WELL, ActiveState.ACTIVE));
+        assertEquals(List.of(certificate + " is empty, and was intact."), check(DOWN, ActiveState.FAILED));
+    }
+
+    /** The member serves at first, and the other agents need a moment to find that they cannot connect. */
+    @ParameterizedTest
+    @CsvSource({"59, 1", "61, 0"})
+    void check_newSetup_isGoodOnlyAfterProbation(int seconds, int expectedChanges) {
+        restartWith("ETCD_NAME", "m9");
+        check(WELL, ActiveState.ACTIVE);
+        nanos.addAndGet(Duration.ofSeconds(seconds).toNanos());
+        check(WELL, ActiveState.ACTIVE);
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+
+    /** A unit whose stop was not clean is left in the state "failed". */
+    @ParameterizedTest
+    @CsvSource({
+        "ETCD_DATA_DIR, INACTIVE, 1",
+        "ETCD_WAL_DIR, FAILED, 1",
+        "ETCD_NAME, INACTIVE, 0",
+        "ETCD_NAME, FAILED, 0"
+    })
+    void check_editDuringMaintenance_isShownBeforeStartOnlyIfItMovesData(
+            String name, ActiveState state, int expectedChanges) {
+        inMaintenance = true;
+        check(DOWN, state);
+        nanos.addAndGet(ChangeTracker.ONSET.multipliedBy(2).toNanos());
+        check(DOWN, state);
+        variables.put(name, "new");
+
+        assertEquals(expectedChanges, check(DOWN, state).size());
+
+        inMaintenance = false;
+        starts++;
+
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"FAILED, 0", "INACTIVE, 1"})
+    void check_changeWhileDown_isRepairUnlessMemberWasStopped(ActiveState state, int expectedChanges) {
+        check(DOWN, state);
+        nanos.addAndGet(ChangeTracker.ONSET.multipliedBy(2).toNanos());
+        check(DOWN, state);
+        restartWith("ETCD_NAME", "m9");
+
+        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+    }
+}

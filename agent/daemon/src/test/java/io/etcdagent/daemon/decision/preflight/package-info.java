@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.decision.preflight;
+
+import org.jspecify.annotations.NullMarked;
