@@ -47,7 +47,7 @@ public class BackupCommand implements Subcommand {
 
     private static final long POLL_INTERVAL_MILLIS = 100;
     private static final NextStep SAVE_SNAPSHOT =
-            NextStep.here("To save the member's data to a file instead", Call.of(Call.Kind.SNAPSHOT, "member.db"));
+            NextStep.here("If etcd runs, save its data to a file instead", Call.of(Call.Kind.SNAPSHOT, "member.db"));
     private static final NextStep CREATE_BACKUP = NextStep.here("To create a new backup", Call.of(Call.Kind.BACK_UP));
 
     public static CommandLine commandLine() {
