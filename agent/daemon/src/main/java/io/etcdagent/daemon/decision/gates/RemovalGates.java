@@ -71,7 +71,7 @@ public final class RemovalGates {
      *
      * @param nameOrId the member to remove
      * @param record the disruption record, which is treated as owned if it belongs to that member
-     * @param commands those of this host, which the remedies assume for the others too
+     * @param spelling that of this host, which the remedies assume for the others too
      */
     public record RemovalContext(
             ClusterView cluster, String nameOrId, LockState lock, RecordState record, Spelling spelling) {
