@@ -1,5 +1,5 @@
 /**
- * The commands of the client, {@code etcd-agentctl}, and the layout of their output. Each is a {@code Subcommand} that
+ * The entry point of {@code etcd-agentctl}. Its commands are in the subpackages. Each is a {@code Subcommand} that
  * {@link Main} registers and that reaches the agent and the terminal through {@code EtcdAgentCtl}.
  */
 @NullMarked

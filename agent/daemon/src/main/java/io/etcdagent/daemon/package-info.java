@@ -2,7 +2,7 @@
  * The daemon's entry point and wiring. {@link Main} reads the settings, {@link Daemon} adds the listeners and the
  * watchdog to an {@link Agent}, and that creates all other components.
  *
- * <p>A subpackage depends only on earlier ones, in the order that {@code LayersTest} lists and enforces.
+ * <p>A subpackage depends only on those that {@code LayersTest} lists after it.
  */
 @NullMarked
 package io.etcdagent.daemon;

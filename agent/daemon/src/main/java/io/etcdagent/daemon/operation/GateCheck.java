@@ -34,8 +34,8 @@ import java.util.function.BiPredicate;
 import java.util.function.Predicate;
 
 /**
- * Collects the input of the gates, for dry runs, rollouts and each critical step of an operation. Every call observes
- * the cluster again, and blocks.
+ * Collects the input of the gates and evaluates those of a stop, for dry runs, rollouts and each critical step of an
+ * operation. Every collection observes the cluster again, and blocks.
  */
 public final class GateCheck {
 

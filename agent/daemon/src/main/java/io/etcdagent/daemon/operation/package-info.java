@@ -1,8 +1,8 @@
 /**
- * The operation engine, which runs operations on the local member one at a time and completes interrupted ones after an
- * agent restart. Restart, stop, start, the guard and the steps that operations share also belong here.
+ * The parts that all procedures share, such as the check of the gates and the safe stop. The procedures are in
+ * subpackages such as {@code operation.restart}, and {@code operation.engine} runs them.
  *
- * <p>The engine does not depend on its subpackages. To follow a restart, read {@code RestartOperation},
+ * <p>This package depends on no procedure. To follow a restart, read {@code RestartOperation},
  * {@link SafeStop}, {@link MemberLifecycle}, {@code MemberStart}, {@link OperationRun}, {@code Operations} and
  * {@code CrashRecovery}, in that order.
  */

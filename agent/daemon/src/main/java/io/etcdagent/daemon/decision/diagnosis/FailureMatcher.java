@@ -31,7 +31,10 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** Matches the evidence against the {@link FailureCatalog}. Performs no I/O. */
+/**
+ * Matches the evidence against the {@link FailureCatalog}, and orders the matches so that the cause comes first. It
+ * then asks {@link Assessor} for the assessment and {@link RepairPlanner} for the plan. Performs no I/O.
+ */
 final class FailureMatcher {
 
     /**

@@ -77,7 +77,7 @@ public final class Verdicts {
     }
 
     /**
-     * Creates a reporter.
+     * Creates the source of the verdicts for a node.
      *
      * @param staleAfter the age of an observation beyond which the node is degraded
      */
@@ -86,7 +86,7 @@ public final class Verdicts {
         this.staleAfter = staleAfter;
     }
 
-    /** Returns a health report with only the sections that affect the verdicts. */
+    /** Returns a health report with only the sections that affect the verdicts. Its first problem is the headline. */
     HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
         ClusterView view = observation.cluster();
         List<Reason> clusterReasons = clusterReasons(view, additional);

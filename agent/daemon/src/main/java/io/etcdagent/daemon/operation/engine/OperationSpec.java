@@ -8,8 +8,8 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
- * Defines one kind of operation for the engine. {@link OperationKind} says what it does to etcd and the member list, and
- * {@link GateId} which of its gates can be overridden.
+ * Defines one kind of operation for the engine. {@code OperationKind} says what it does to etcd and the member list,
+ * and {@code GateId} which of its gates can be overridden.
  *
  * @param node returns the node that a new operation would run on, or empty if it has not been identified yet
  * @param factory creates the operation without starting it; a {@code ResumableOperation} if it changes the member list

@@ -13,7 +13,7 @@ import java.util.Optional;
 import java.util.function.Function;
 
 /**
- * What the operations that replace the local data need in addition to {@link OperationServices}.
+ * What the operations that replace the local data need in addition to {@code OperationServices}.
  *
  * @param recordOf returns the disruption record of a cluster that the agent may not have switched to
  */
