@@ -186,7 +186,7 @@ public final class Agent implements AutoCloseable {
     private final Optional<DefragmentScheduler> defragmentScheduler;
 
     // API
-    private final HealthPipeline healthCheck;
+    private final HealthPipeline healthPipeline;
     private final SelfRestart selfRestart;
     private final AgentApi api;
 
@@ -265,7 +265,7 @@ public final class Agent implements AutoCloseable {
                 cluster::latestView,
                 () -> host.supervised() && operations.current().isEmpty());
         cluster.health().setUnitListener(selfRestart::onUnitState);
-        healthCheck = newHealthCheck();
+        healthPipeline = newHealthPipeline();
         api = newApi();
     }
 
@@ -274,7 +274,7 @@ public final class Agent implements AutoCloseable {
     public void start() {
         divergence.start();
         evidence.start();
-        cluster.health().start(healthCheck);
+        cluster.health().start(healthPipeline);
         cluster.sharedState().start();
         otherClusters.start();
 
@@ -394,14 +394,14 @@ public final class Agent implements AutoCloseable {
     }
 
     private HostAssessor newAssessor() {
-        EvidenceCollector diagnostics = new EvidenceCollector(
+        EvidenceCollector collector = new EvidenceCollector(
                 host.identity(),
                 host.unit(),
                 this::discoverSettings,
                 host.operationStore()::lastOperation,
                 new DiskReader(platform.walReader(), time::nanos));
         return new HostAssessor(
-                diagnostics,
+                collector,
                 cluster,
                 otherClusters,
                 replacement.inspector(),
@@ -589,7 +589,7 @@ public final class Agent implements AutoCloseable {
                 metrics::render);
     }
 
-    private HealthPipeline newHealthCheck() {
+    private HealthPipeline newHealthPipeline() {
         PeerDialer dialer = new PeerDialer(this::settings, platform.network(), time);
         return new HealthPipeline(
                 cluster,

@@ -28,7 +28,7 @@ import java.util.function.Supplier;
 /** Collects what the agent knows about its cluster, and has {@link EvidenceCollector} assess this host against it. */
 public final class HostAssessor {
 
-    private final EvidenceCollector diagnostics;
+    private final EvidenceCollector collector;
     private final ClusterAccess cluster;
     private final OtherClusterDetector otherClusters;
     private final DataInspector inspector;
@@ -41,7 +41,7 @@ public final class HostAssessor {
     private final Time.Mutex diagnosisMutex;
 
     public HostAssessor(
-            EvidenceCollector diagnostics,
+            EvidenceCollector collector,
             ClusterAccess cluster,
             OtherClusterDetector otherClusters,
             DataInspector inspector,
@@ -50,7 +50,7 @@ public final class HostAssessor {
             Supplier<Optional<RebuildSource>> rebuildSource,
             Supplier<Optional<LocalMember>> settings,
             Time time) {
-        this.diagnostics = diagnostics;
+        this.collector = collector;
         this.cluster = cluster;
         this.otherClusters = otherClusters;
         this.inspector = inspector;
@@ -64,17 +64,17 @@ public final class HostAssessor {
     public DiagnosisReport diagnose(Intent intent) {
         return exclusively(() -> {
             HealthObservation observation = cluster.health().refreshOrUnknown();
-            return diagnostics.diagnose(observation, readContext(observation, intent));
+            return collector.diagnose(observation, readContext(observation, intent));
         });
     }
 
     public Assessment assess(HealthObservation observation, Intent intent) {
-        return diagnostics.assess(observation, readContext(observation, intent));
+        return collector.assess(observation, readContext(observation, intent));
     }
 
     /** Like {@link #assess}, but with the plan, and never at the same time as a diagnosis. */
     Recommendation examine(HealthObservation observation, Intent intent) {
-        return exclusively(() -> diagnostics.examine(observation, readContext(observation, intent)));
+        return exclusively(() -> collector.examine(observation, readContext(observation, intent)));
     }
 
     private <T> T exclusively(Supplier<T> task) {
@@ -121,7 +121,7 @@ public final class HostAssessor {
                 List.of(),
                 false,
                 Optional.empty());
-        return diagnostics.recommendUnexamined(observation, settings.get(), context);
+        return collector.recommendUnexamined(observation, settings.get(), context);
     }
 
     private Optional<Disruption> readDisruption(ClusterView otherCluster) {

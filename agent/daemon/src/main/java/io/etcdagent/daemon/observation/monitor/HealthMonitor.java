@@ -152,7 +152,7 @@ public final class HealthMonitor implements AutoCloseable {
 
     private final ClusterProbe probe;
     private final EtcdUnit unit;
-    private final Verdicts reporter;
+    private final Verdicts verdicts;
     private final Duration interval;
     private final Time time;
     private final Loop loop;
@@ -181,10 +181,10 @@ public final class HealthMonitor implements AutoCloseable {
      *
      * @param interval the delay between the end of one check and the start of the next
      */
-    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, Verdicts reporter, Duration interval, Time time) {
+    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, Verdicts verdicts, Duration interval, Time time) {
         this.probe = probe;
         this.unit = unit;
-        this.reporter = reporter;
+        this.verdicts = verdicts;
         this.interval = interval;
         this.time = time;
         this.loop = new Loop("health", this::runCheck, time);
@@ -306,12 +306,12 @@ public final class HealthMonitor implements AutoCloseable {
 
     /** Returns the verdicts for a check, as of now. */
     public HealthReport report(HealthObservation observation, AdditionalReasons additionalReasons) {
-        return reporter.report(observation, age(observation), additionalReasons);
+        return verdicts.report(observation, age(observation), additionalReasons);
     }
 
     public MembersView members() {
         HealthObservation observation = latest;
-        return reporter.members(observation, age(observation));
+        return verdicts.members(observation, age(observation));
     }
 
     public Duration age(HealthObservation observation) {
@@ -416,7 +416,7 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     private void logIfChanged(ClusterView view) {
-        ClusterHealth health = reporter.cluster(view, AdditionalReasons.NONE);
+        ClusterHealth health = verdicts.cluster(view, AdditionalReasons.NONE);
         HealthSummary summary = HealthSummary.of(health, view);
         if (summary.equals(lastLogged)) {
             return;

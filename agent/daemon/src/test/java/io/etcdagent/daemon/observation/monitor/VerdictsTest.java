@@ -48,7 +48,7 @@ class VerdictsTest {
     private static final NodeIdentity NODE =
             new NodeIdentity("host1", "0.1.0", "etcd.service", "systemd", new UnitSpelling("etcd.service"));
 
-    private final Verdicts reporter = new Verdicts(NODE, Duration.ofSeconds(30));
+    private final Verdicts verdicts = new Verdicts(NODE, Duration.ofSeconds(30));
 
     /** A cluster state, its expected verdicts, and one expected reason. */
     record Case(ClusterFixture fixture, Verdict cluster, Verdict node, String reason) {
@@ -144,13 +144,13 @@ class VerdictsTest {
     }
 
     private @Nullable FailureTolerance tolerance(ClusterFixture fixture) {
-        return reporter.cluster(fixture.cluster(), AdditionalReasons.NONE).failureTolerance();
+        return verdicts.cluster(fixture.cluster(), AdditionalReasons.NONE).failureTolerance();
     }
 
     @ParameterizedTest
     @MethodSource("cases")
     void report_problem_returnsVerdictsAndReason(Case testCase) {
-        HealthReport report = reporter.report(testCase.fixture().observation(), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report = verdicts.report(testCase.fixture().observation(), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(testCase.cluster(), report.cluster().verdict());
         assertEquals(testCase.node(), report.node().verdict(), report.node()::toString);
         assertEquals(
@@ -168,7 +168,7 @@ class VerdictsTest {
 
     @Test
     void report_mixedVersions_hasNoCommandInItsReason() {
-        List<String> reasons = reporter.cluster(
+        List<String> reasons = verdicts.cluster(
                         threeMembers().version(2, "3.6.1").cluster(), AdditionalReasons.NONE)
                 .reasons();
 
@@ -180,7 +180,7 @@ class VerdictsTest {
 
     @Test
     void report_healthyCluster_hasNoReasons() {
-        HealthReport report = reporter.report(threeMembers().observation(), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report = verdicts.report(threeMembers().observation(), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(HEALTHY, report.cluster().verdict());
         assertEquals(List.of(), report.cluster().reasons());
         assertEquals(HEALTHY, report.node().verdict());
@@ -214,14 +214,14 @@ class VerdictsTest {
     }
 
     private List<MemberVerdict> verdicts(ClusterFixture fixture) {
-        return reporter.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE).members().stream()
+        return verdicts.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE).members().stream()
                 .map(MemberHealth::verdict)
                 .toList();
     }
 
     @Test
     void report_noMemberList_isUnknown() {
-        HealthReport report = reporter.report(
+        HealthReport report = verdicts.report(
                 HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(Verdict.UNKNOWN, report.cluster().verdict());
         assertEquals(Verdict.UNKNOWN, report.node().verdict());
@@ -232,10 +232,10 @@ class VerdictsTest {
     @Test
     void report_oldObservation_isStale() {
         HealthObservation observation = threeMembers().observation();
-        assertFalse(reporter.report(observation, Duration.ofSeconds(30), AdditionalReasons.NONE)
+        assertFalse(verdicts.report(observation, Duration.ofSeconds(30), AdditionalReasons.NONE)
                 .node()
                 .stale());
-        HealthReport staleReport = reporter.report(observation, Duration.ofSeconds(31), AdditionalReasons.NONE);
+        HealthReport staleReport = verdicts.report(observation, Duration.ofSeconds(31), AdditionalReasons.NONE);
         assertTrue(staleReport.node().stale());
         assertEquals(31_000, staleReport.node().ageMillis());
         assertEquals(DEGRADED, staleReport.node().verdict());
@@ -243,12 +243,12 @@ class VerdictsTest {
         HealthObservation withOldList =
                 threeMembers().listAge(Duration.ofSeconds(90)).observation();
         assertFalse(
-                reporter.report(withOldList, RECENT_AGE, AdditionalReasons.NONE)
+                verdicts.report(withOldList, RECENT_AGE, AdditionalReasons.NONE)
                         .node()
                         .stale(),
                 "the observation itself is recent");
-        assertTrue(reporter.members(withOldList, RECENT_AGE).stale());
-        assertEquals(91_000, reporter.members(withOldList, RECENT_AGE).ageMillis());
+        assertTrue(verdicts.members(withOldList, RECENT_AGE).stale());
+        assertEquals(91_000, verdicts.members(withOldList, RECENT_AGE).ageMillis());
     }
 
     @Test
@@ -267,7 +267,7 @@ class VerdictsTest {
     }
 
     private void assertNode(Verdict verdict, String reason, ClusterFixture fixture) {
-        HealthReport report = reporter.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report = verdicts.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(HEALTHY, report.cluster().verdict(), report.cluster()::toString);
         assertEquals(verdict, report.node().verdict());
         assertEquals(1, report.node().reasons().size(), report.node()::toString);
@@ -281,7 +281,7 @@ class VerdictsTest {
                 List.of(Reason.problem(ReasonKind.CHECK, "The disk is full.")),
                 Optional.empty(),
                 false);
-        HealthReport degraded = reporter.report(threeMembers().observation(), RECENT_AGE, additional);
+        HealthReport degraded = verdicts.report(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(
                 List.of("m2 is stopped for maintenance."), degraded.cluster().reasons());
@@ -292,7 +292,7 @@ class VerdictsTest {
         for (HealthObservation observation : List.of(
                 threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
             Verdict expected = observation.equals(unknown) ? Verdict.UNKNOWN : UNAVAILABLE;
-            HealthReport unavailable = reporter.report(observation, RECENT_AGE, additional);
+            HealthReport unavailable = verdicts.report(observation, RECENT_AGE, additional);
             assertEquals(expected, unavailable.cluster().verdict());
             assertTrue(
                     unavailable.cluster().reasons().contains("m2 is stopped for maintenance."),
@@ -304,7 +304,7 @@ class VerdictsTest {
 
     @Test
     void report_clusterMismatch_makesNodeUnavailable() {
-        HealthReport report = reporter.report(
+        HealthReport report = verdicts.report(
                 threeMembers().servedBy(id(9), OTHER_CLUSTER).observation(), RECENT_AGE, AdditionalReasons.NONE);
         String clusterId = ClusterFixture.CLUSTER_ID.hex();
         assertEquals(UNAVAILABLE, report.node().verdict());
