@@ -278,6 +278,10 @@ final class HostPreflightIT {
     @CsvSource({
         "ETCD_ADVERTISE_CLIENT_URLS, http://root:hunter2@host",
         "ETCD_INITIAL_ADVERTISE_PEER_URLS, http://root:hunter2@192.0.2.1:1",
+        "ETCD_ADVERTISE_CLIENT_URLS, http://root:hunter2/x@host:1",
+        "ETCD_ADVERTISE_CLIENT_URLS, http://root:hunter2#x@host:1",
+        "ETCD_ADVERTISE_CLIENT_URLS, root:hunter2@host:1",
+        "ETCD_MAX_WALS, 5 # password hunter2",
         "ETCD_BACKEND_BATCH_LIMIT, hunter\"2"
     })
     void check_invalidValueWithSecret_masksIt(String variable, String value) throws IOException {

@@ -2,11 +2,13 @@ package io.etcdagent.daemon.etcd.settings;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** {@code HostPreflightIT} covers the errors of a real etcd. */
@@ -20,7 +22,8 @@ final class RedactionTest {
                 "a,\n# secret",
                 "\nTOKEN=secret",
                 "a\nexport token=secret",
-                "a ETCDCTL_USER=root:secret"
+                "a ETCDCTL_USER=root:secret",
+                "/etc/ca.pemETCD_ROOT_PASSWORD=secret"
             })
     void settings_withOverrun_neitherShowNorSaveIt(String value) {
         List<String> assignments = List.of(
@@ -67,5 +70,31 @@ final class RedactionTest {
             })
     void redactOutput_lineWithSecret_omitsIt(String line) {
         assertFalse(Redaction.redactOutput(line).contains("secret"), line);
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', textBlock = """
+            advertise-client-urls | https://root:secret/x@a:2379  | invalid port ":secret" after host
+            advertise-client-urls | https://root:secret,x@a:2379  | parse "https://root:secret": invalid port
+            advertise-client-urls | https://root:secret x@a:2379  | invalid value "https://root:secret x@a:2379"
+            advertise-client-urls | root:secret@a:2379            | invalid value "root:secret@a:2379"
+            max-wals              | 5 # password secret           | invalid value "5 # password secret"
+            max-wals              | 5TOKEN=secret                 | invalid value "5TOKEN=secret"
+            max-wals              | 5                             | invalid flags, 'secret' is not a valid flag
+            """)
+    void redactOutput_fragmentOfMalformedValue_isMasked(String name, String value, String error) {
+        String shown = Redaction.redactOutput(error, EtcdSettings.of(Map.of(name, value), "", Path.of("/")));
+
+        assertFalse((shown + Redaction.redactValue(value)).contains("secret"), shown);
+        assertTrue(shown.contains("invalid"), shown);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"/var/lib/etcd@main", "A=https://a:2380,B=https://[::1]:2380", "8G"})
+    void redactOutput_unusualValueWithoutSecret_isQuoted(String value) {
+        String error = "invalid value (" + value + ")";
+
+        assertEquals(
+                error, Redaction.redactOutput(error, EtcdSettings.of(Map.of("data-dir", value), "", Path.of("/"))));
     }
 }
