@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
+import io.etcdagent.daemon.simulation.host.Inventory;
+
+import static org.junit.jupiter.api.Assertions.fail;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -20,6 +23,7 @@ import io.etcdagent.daemon.simulation.host.SimulatedHost;
 import io.etcdagent.daemon.simulation.kernel.Scheduler;
 import io.etcdagent.daemon.simulation.kernel.Statistics;
 import io.etcdagent.daemon.simulation.operator.Shell;
+import io.etcdagent.daemon.simulation.operator.SimulatedOperator;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
@@ -279,6 +283,10 @@ class ClusterRebuildSimulationTest {
             workstation.releaseStoppedMembers();
             requestStarts();
             fixture.settle();
+            return oldClusterServes();
+        }
+
+        private boolean oldClusterServes() {
             return fixture.etcd.servingClusters().stream()
                     .anyMatch(cluster -> cluster.data().clusterId().equals(oldCluster));
         }
@@ -286,8 +294,17 @@ class ClusterRebuildSimulationTest {
         private void repeatUntilComplete() throws Exception {
             Optional<RebuildResult> result = Optional.empty();
             for (int repetition = 0; repetition < MAX_REPETITIONS; repetition++) {
+                boolean quorumReturned = request.backup() == null && oldClusterServes();
                 result = workstation.run(request);
                 if (result.map(RebuildResult::status).equals(Optional.of(Status.COMPLETE))) {
+                    return;
+                }
+                if (quorumReturned) {
+                    // Something has started the members with data. The refusal points to health, and no write may be
+                    // lost.
+                    assertEquals(Optional.of(Status.REFUSED), result.map(RebuildResult::status));
+                    Inventory inventory = new Inventory(hosts, name -> fail("no host is lost"));
+                    new SimulatedOperator(scheduler, inventory, shell).repair();
                     return;
                 }
                 followStartAdvice();
