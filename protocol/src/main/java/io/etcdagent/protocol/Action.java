@@ -115,7 +115,8 @@ public sealed interface Action {
         @Override
         public List<String> arguments() {
             List<String> words = new ArrayList<>(
-                    switch (Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART)) { case RESTART -> List.of("rolling-restart");
+                    switch (Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART)) {
+                        case RESTART -> List.of("rolling-restart");
                         case DEFRAGMENT -> List.of("defragment", "--cluster");
                         case UPGRADE -> List.of("upgrade", Objects.requireNonNull(request.targetVersion()));
                     });

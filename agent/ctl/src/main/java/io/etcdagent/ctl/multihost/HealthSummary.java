@@ -12,6 +12,7 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
 import io.etcdagent.protocol.ReasonKind;
@@ -150,14 +151,14 @@ public final class HealthSummary {
     }
 
     /**
-     * Returns the warnings of the hosts without a diagnosis. One that several have is shown once, with the steps for
+     * Returns the warnings of the hosts without a problem. One that several have is shown once, with the steps for
      * the first.
      */
     private List<CheckView> mergeChecks(EtcdAgentCtl ctl) {
         Map<CheckView, List<AgentHost>> hostsByCheck = new LinkedHashMap<>();
         reports.forEach((host, report) -> report.checks().stream()
                 .filter(check -> check.state() == CheckState.WARNING
-                        && ownReasons(report).isEmpty())
+                        && (ownReasons(report).isEmpty() || isPreflightWithoutDiagnosis(check, report)))
                 .forEach(check -> hostsByCheck
                         .computeIfAbsent(check, ignored -> new ArrayList<>())
                         .add(host)));
@@ -169,8 +170,8 @@ public final class HealthSummary {
     }
 
     /**
-     * Returns the agents' plans one after the other, each in its own order. The client adds no step and replaces none.
-     * It leaves out a question that a host has just answered, and a step for another host that is already shown.
+     * Returns the agents' plans one after the other, with a rebuild last. The client adds no step and replaces none.
+     * It leaves out a question that a host has just answered, and what another agent has already said.
      */
     private List<NextStep> joinPlans(EtcdAgentCtl ctl) {
         List<NextStep> steps = new ArrayList<>();
@@ -181,23 +182,32 @@ public final class HealthSummary {
                 Task task = new Task(remote.findHosts(step.where()), RemoteSteps.actions(step));
                 boolean known = !task.hosts().isEmpty() && !task.actions().isEmpty();
                 boolean answered = step.is(Show.CAUSE) && reports.keySet().containsAll(task.hosts());
-                boolean repeated = !shown.add(task) && !step.where().isHere();
-                if (!(known && (answered || repeated))) {
-                    // An agent's steps speak of "this member" and "that change".
-                    steps.addAll(remote.apply(
-                            List.of(step.target() == null ? step.withPrefix("From " + host.name() + ": ") : step)));
+                // A condition may be about the host that has planned the step, such as that it was restored.
+                boolean general = step.where().kind() == Place.Kind.WHOLE_CLUSTER
+                        || (!step.where().isHere() && step.condition() == null);
+                boolean repeated = !shown.add(task) && general;
+                boolean hearsay = step.isManual() && general && !host.equals(witness.getKey());
+                if (!hearsay && !(known && (answered || repeated))) {
+                    // An agent's steps speak of "this host" and "that change".
+                    steps.addAll(remote.apply(List.of(step.withPrefix("From " + host.name() + ": "))));
                 }
             }
         }
+        steps.sort(Comparator.comparing(step -> step.condition() == Condition.QUORUM_LOST));
         return steps;
+    }
+
+    /** Returns whether the check is the only place that says what the host's steps correct. */
+    private static boolean isPreflightWithoutDiagnosis(CheckView check, HealthReport report) {
+        return check.id().equals(CheckView.PREFLIGHT)
+                && ownReasons(report).stream().noneMatch(reason -> reason.is(ReasonKind.DIAGNOSIS));
     }
 
     /** What a step does, and on which of the listed hosts. */
     private record Task(List<AgentHost> hosts, List<ActionView> actions) {}
 
     /**
-     * Returns the hosts with a cause of their own or to which the witness refers, and then the witness. Those that
-     * mention a rebuild come last.
+     * Returns the hosts with a cause of their own or to which the witness refers, and then the witness.
      */
     private List<AgentHost> hostsWithPlan(EtcdAgentCtl ctl) {
         AgentHost last = witness.getKey();
@@ -210,12 +220,8 @@ public final class HealthSummary {
                         || referred.contains(entry.getKey())
                         || !ownReasons(entry.getValue()).isEmpty())
                 .map(Map.Entry::getKey)
-                .sorted(Comparator.comparing(this::mentionsRebuild).thenComparing(last::equals))
+                .sorted(Comparator.comparing(last::equals))
                 .toList();
-    }
-
-    private boolean mentionsRebuild(AgentHost host) {
-        return plan(host).stream().anyMatch(step -> step.condition() == Condition.QUORUM_LOST);
     }
 
     private List<NextStep> plan(AgentHost host) {

@@ -352,11 +352,9 @@ public final class RolloutFormatter {
                 lines.add(Color.RED.apply("Failed gates on " + formatMemberName(member) + ':'));
                 lines.addAll(gates);
             }
-            List<NextStep> memberSteps = NoticeLayout.remedySteps(member.gates());
-            if (!memberSteps.isEmpty() && !hasFailureDetails(rollout)) {
-                lines.add("Suggested steps on " + formatMemberName(member) + ':');
-                lines.addAll(NoticeLayout.indent(
-                        memberSteps.stream().map(NextStep::text).distinct().toList()));
+            if (!hasFailureDetails(rollout)) {
+                NoticeLayout.remedySteps(member.gates())
+                        .forEach(step -> steps.add(step.suggestedOn(List.of(member.name()))));
             }
         }
         if (rollout.hook() != null) {

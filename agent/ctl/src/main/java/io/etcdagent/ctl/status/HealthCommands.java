@@ -19,9 +19,11 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -63,15 +65,15 @@ public final class HealthCommands {
                 return askAll(ctl);
             }
             HealthReport report = ctl.host().checkHealth();
-            print(ctl, ctl.isJson() ? report : ctl.steps().apply(report), detail);
+            print(ctl, ctl.isJson() ? report : ctl.steps().apply(report), detail, /* merged= */ false);
             return ExitCode.of(overallVerdict(report));
         }
 
-        private static void print(EtcdAgentCtl ctl, HealthReport report, boolean detail) {
+        private static void print(EtcdAgentCtl ctl, HealthReport report, boolean detail, boolean merged) {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(formatClassic(report));
             } else {
-                ctl.print(report, view -> HealthScreen.format(view, detail, ctl.columns()));
+                ctl.print(report, view -> HealthScreen.format(view, detail, merged, ctl.columns()));
             }
         }
 
@@ -93,7 +95,14 @@ public final class HealthCommands {
                 reports.forEach((host, report) -> printOneOfMany(ctl, host, report));
                 problems.forEach(ctl.terminal()::printError);
             } else {
-                print(ctl, summary, false);
+                List<NextStep> steps = new ArrayList<>(summary.next());
+                survey.failures().forEach((host, failure) -> {
+                    if (failure instanceof AgentUnreachableException e
+                            && e.reason().isOnAgentHost()) {
+                        steps.addAll(ctl.steps(host).apply(e.notice().next()));
+                    }
+                });
+                print(ctl, summary.withSteps(summary.checks(), steps), /* detail= */ false, /* merged= */ true);
             }
             return ExitCode.of(overallVerdict(summary));
         }
@@ -103,7 +112,7 @@ public final class HealthCommands {
                 ctl.terminal().print(ctl.toJsonLine(report));
             } else {
                 ctl.terminal().print(Color.BOLD.apply("==> " + host.name() + " <=="));
-                print(ctl, ctl.steps(host).apply(report), true);
+                print(ctl, ctl.steps(host).apply(report), /* detail= */ true, /* merged= */ false);
             }
         }
     }

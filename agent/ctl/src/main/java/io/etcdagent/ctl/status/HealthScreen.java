@@ -41,19 +41,24 @@ final class HealthScreen {
 
     private final HealthReport report;
     private final boolean detail;
+
+    /** Whether the report combines several hosts, so that a diagnosis and a check may be of different ones. */
+    private final boolean merged;
+
     private final int columns;
     private final List<Reason> reasons;
     private final List<String> lines = new ArrayList<>();
 
-    private HealthScreen(HealthReport report, boolean detail, int columns) {
+    private HealthScreen(HealthReport report, boolean detail, boolean merged, int columns) {
         this.report = report;
         this.detail = detail;
+        this.merged = merged;
         this.columns = columns;
         this.reasons = report.reasons();
     }
 
-    static List<String> format(HealthReport report, boolean detail, int columns) {
-        HealthScreen screen = new HealthScreen(report, detail, columns);
+    static List<String> format(HealthReport report, boolean detail, boolean merged, int columns) {
+        HealthScreen screen = new HealthScreen(report, detail, merged, columns);
         screen.addReasons();
         screen.addActivity();
         screen.addMembers();
@@ -186,6 +191,7 @@ final class HealthScreen {
         List<CheckView> checks = report.checks().stream()
                 .filter(check -> detail || check.state() == CheckState.WARNING)
                 .filter(check -> detail
+                        || merged
                         || isSkippedPreflight(check)
                         || !(check.id().equals(CheckView.PREFLIGHT) && has(ReasonKind.DIAGNOSIS)))
                 .toList();

@@ -111,7 +111,8 @@ final class QuorumRows extends Rows {
     }
 
     private static Step bringBack(List<String> hosts) {
-        return Step.manual(
+        return Step.at(
+                Place.named(hosts),
                 "Bring back " + hosts.stream().map(NextStep::sanitizeName).collect(Collectors.joining(" or "))
                         + ", which loses nothing. If etcd runs there, repair the network");
     }

@@ -20,8 +20,8 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Writes the disruption record for a pending systemd job. Its only gate is the quorum. {@code CrashRecovery} removes the
- * record.
+ * Writes the disruption record for a pending systemd job. Its only gate is the quorum. {@code CrashRecovery} removes
+ * the record.
  *
  * <p>This operation never starts or stops a unit. Doing so would replace the pending job, and systemd rejects these
  * requests during shutdown.

@@ -1,0 +1,103 @@
+package io.etcdagent.ctl.multihost;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.HealthReport.UnitView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.Step;
+import io.etcdagent.protocol.Verdict;
+import java.io.BufferedReader;
+import java.io.Reader;
+import java.time.InstantSource;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class HealthSummaryTest {
+
+    private static final Spelling UNIT = new UnitSpelling("etcd");
+
+    /** Returns the steps for the hosts e1, e2 and so on, each of which is down and has the given plan. */
+    private static List<String> join(List<List<Step>> plans) throws CommandException {
+        String hosts = IntStream.rangeClosed(1, plans.size())
+                .mapToObj(n -> "ssh://e" + n)
+                .collect(Collectors.joining(","));
+        Terminal terminal =
+                new Terminal(System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false);
+        EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", hosts), InstantSource.system());
+        try {
+            Map<AgentHost, HealthReport> reports = new LinkedHashMap<>();
+            for (AgentHost host : ctl.hosts()) {
+                reports.put(host, report(host.name(), plans.get(reports.size())));
+            }
+            return HealthSummary.merge(reports, List.of(), ctl).next().stream()
+                    .map(NextStep::text)
+                    .toList();
+        } finally {
+            ctl.close();
+        }
+    }
+
+    private static HealthReport report(String name, List<Step> plan) {
+        UnitView unit = new UnitView("etcd", "systemd", "failed", "failed", null, null, 0, "exit-code");
+        NodeHealth node = new NodeHealth(name, name, name, Verdict.UNAVAILABLE, List.of(), unit, "", 0, false, "1");
+        return new HealthReport(
+                        new ClusterHealth("c", Verdict.UNAVAILABLE, List.of(), null),
+                        List.of(),
+                        node,
+                        null,
+                        null,
+                        List.of(),
+                        UNIT.spell(plan))
+                .withReasons(List.of(Reason.problem(ReasonKind.DIAGNOSIS, "Down.")));
+    }
+
+    @Test
+    void merge_alternativeDependsOnItsHost_isKeptAndAttributed() throws CommandException {
+        Step start = Steps.START.withPurpose("Unless restored");
+        Step other = Steps.START.withPurpose("If restored").optional();
+
+        assertEquals(
+                List.of(
+                        "From e2: Unless restored: etcd-agentctl --host ssh://e2 start",
+                        "From e2: If restored: etcd-agentctl --host ssh://e1 start",
+                        "From e1: Unless restored: etcd-agentctl --host ssh://e1 start",
+                        "From e1: If restored: etcd-agentctl --host ssh://e2 start"),
+                join(List.of(List.of(start, other.on("e2")), List.of(start, other.on("e1")))));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"To find the cause", "Reworded"})
+    void merge_anyWording_dropsAnsweredQuestionAndPutsOneRebuildLast(String text) throws CommandException {
+        Step rebuild = Steps.previewRebuild(Place.WHOLE_CLUSTER, text, Optional.empty())
+                .onlyIf(NextStep.Condition.QUORUM_LOST);
+
+        assertEquals(
+                List.of(
+                        "From e1: " + text + ": etcd-agentctl --host ssh://e1 health",
+                        "From e2: " + text + ": etcd-agentctl --host ssh://e1,ssh://e2 rebuild --dry-run"),
+                join(List.of(
+                        List.of(Step.here(text, Show.PROGRESS), Step.at(Place.named("e2"), text, Show.CAUSE), rebuild),
+                        List.of(Step.at(Place.named("e1"), text), rebuild))));
+    }
+}
