@@ -65,6 +65,12 @@ public final class RebuildParticipant {
         return data.isPresent() ? data.get().awaitedRebuild() : Optional.empty();
     }
 
+    /** Returns whether only the start inhibitor keeps an etcd without data from starting. */
+    public boolean holdsBackEmptyMember() throws IOException {
+        return awaitedRebuild().isPresent()
+                && LocalData.read(data.orElseThrow().walPath()).state() == LocalData.State.ABSENT;
+    }
+
     /** Discards the preparation, and allows etcd to start. Does nothing on a host that takes part in no rebuild. */
     public void release() throws IOException {
         boolean staged = takePreparation().flatMap(Preparation::stagedCluster).isPresent();

@@ -1,12 +1,10 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
-import io.etcdagent.daemon.simulation.host.Inventory;
-
-import static org.junit.jupiter.api.Assertions.fail;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import io.etcdagent.ctl.rebuild.Candidate;
 import io.etcdagent.ctl.rebuild.RebuildPlan;
@@ -17,6 +15,7 @@ import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.simulation.etcd.AcknowledgedWrite;
 import io.etcdagent.daemon.simulation.etcd.EtcdData;
+import io.etcdagent.daemon.simulation.host.Inventory;
 import io.etcdagent.daemon.simulation.host.SimulatedDisk;
 import io.etcdagent.daemon.simulation.host.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.host.SimulatedHost;
@@ -404,6 +403,40 @@ class ClusterRebuildSimulationTest {
     @Timeout(value = 60, unit = TimeUnit.MINUTES)
     void randomSchedule_keepsInvariants() {
         Scheduler.runMany(Scheduler.longRuns(100), scheduler -> new Schedule(scheduler).run());
+    }
+
+    @Test
+    void undo_wipedMajorityWasStartedMeanwhile_formsNoEmptyCluster() {
+        Scheduler.runMany(3, scheduler -> {
+            Schedule schedule = new Schedule(scheduler);
+            schedule.loseQuorum();
+            SimulatedHost source = schedule.hosts.stream()
+                    .filter(host -> !schedule.wiped.contains(host))
+                    .findFirst()
+                    .orElseThrow();
+            List<String> names =
+                    schedule.hosts.stream().map(SimulatedHost::name).toList();
+            for (SimulatedHost host : schedule.hosts) {
+                if (host != source) {
+                    host.wipeData();
+                    schedule.fixture.submit(
+                            host,
+                            OperationRequest.of(OperationKind.STOP)
+                                    .withAcceptLoss(names)
+                                    .withMember(source.name()));
+                    schedule.fixture.await(
+                            "etcd is kept from starting", () -> host.unit().isStartBlocked());
+                }
+            }
+            schedule.fixture.settle();
+            schedule.startAllUnits();
+
+            schedule.workstation.releaseStoppedMembers();
+            schedule.fixture.settle();
+
+            schedule.assertNoneBlocked();
+            assertEquals(List.of(), schedule.fixture.etcd.servingClusters());
+        });
     }
 
     @Test

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
@@ -33,7 +34,7 @@ public final class RebuildReleaseOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() {
+    public OperationResult run() throws InterruptedException {
         OperationStore store = services.coordination().store();
         try {
             if (store.mayHaveCommittedRebuild() || hasNewCluster()) {
@@ -42,6 +43,7 @@ public final class RebuildReleaseOperation extends Operation {
                         List.of(GateView.fail(
                                 GateId.NOT_REBUILT, "The rebuild on this host is past its point of no return.")));
             }
+            endRestartLoop();
             replacement.participant().release();
             Optional<OperationCheckpoint> stored = store.read();
             if (stored.flatMap(OperationCheckpoint::findUnfinished)
@@ -61,6 +63,20 @@ public final class RebuildReleaseOperation extends Operation {
             return OperationResult.of(
                     OperationState.FAILED,
                     Notice.of("Cannot go back to the old data.").withDetail(FileErrors.describe(e)));
+        }
+    }
+
+    /**
+     * Stops the unit of a host without data if something has started it since the rebuild stopped it. Without the
+     * inhibitor, systemd's next attempt would succeed, and a majority of such hosts would form an empty cluster.
+     */
+    private void endRestartLoop() throws IOException, UnitException, InterruptedException {
+        if (replacement.participant().holdsBackEmptyMember()) {
+            UnitState unit = localEtcd.unit().state();
+            // An etcd that still runs on deleted files may have the only copy of its data.
+            if (!unit.isDown() && (unit.isInRestartLoop() || !lifecycle.mayBeListening())) {
+                lifecycle.stopEtcd();
+            }
         }
     }
 
