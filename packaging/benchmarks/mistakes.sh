@@ -14,7 +14,7 @@ usage: bash packaging/benchmarks/mistakes.sh [--first SEED] [--count N] [--packa
 
 Makes one mistake per seed on three test hosts with a real etcd and systemd, and scores what etcd-agentctl says about
 it. Prints the rates by kind of fault, and the screens of each miss. CONTRIBUTING.md explains the scores. Requires root
-on Debian, and takes about a minute per case.
+on Debian, and takes one to two minutes per case.
 
 Each result is saved immediately, as DIRECTORY/SEED.json with a transcript in SEED.txt. To resume, rerun the command.
 Two runs of the same command share the work. The exit status is 1 if a case could not be run, whatever the rates are.
@@ -43,20 +43,27 @@ create_spare_certificates() {
 
 save_settings() { on_host "$1" sh -ec 'mkdir /root/original; cp -a --parents /etc/default/etcd /etc/ssl/etcd /root/original'; }
 
+# clean_host NAME: removes the faults of the unit and the host, even if their case was aborted. etcd must be stopped.
+clean_host() {
+    on_host "$1" sh -ec 'systemctl stop intruder || :
+        rm -rf /etc/systemd/system/etcd.service.d; systemctl unmask etcd; systemctl daemon-reload
+        for path in /mnt /var/lib/etcd; do while mountpoint -q "$path"; do umount -l "$path"; done; done
+        chown etcd: /var/lib/etcd; ip route flush type unreachable' && host_change_address "$1" "$(host_address "$1")"
+}
+
 # reset_host VERSION NAME: leaves the host with etcd's settings, and with nothing that an earlier case has left behind.
 reset_host() {
     flush_firewall "$2" && on_host "$2" sh -c 'systemctl kill -s KILL etcd-agent; dpkg --purge "$1"' sh "$(package_name "$agent_runtime")" &&
-        kill_etcd "$2" && on_host "$2" sh -ec 'rm -rf /var/lib/etcd-agent /etc/ssl/etcd /root/aside; find /var/lib/etcd -mindepth 1 -delete
+        kill_etcd "$2" && clean_host "$2" &&
+        on_host "$2" sh -ec 'rm -rf /var/lib/etcd-agent /etc/ssl/etcd /root/aside; find /var/lib/etcd -mindepth 1 -delete
             cp -a /root/original/etc /; journalctl --rotate --vacuum-time=1us' && install_etcd "$2" "$(etcd_directory "$1")"
 } >/dev/null 2>&1
-
-start_etcd() { on_host "$1" systemctl start --no-block etcd; }
 
 # run_case SEED DIRECTORY
 run_case() {
     local version
     version=$(run_python version "$1")
-    for_each_host reset_host "$version" && for_each_host start_etcd && await 60 cluster_is_healthy || fail "cannot reset the hosts" || return 1
+    for_each_host reset_host "$version" || fail "cannot reset the hosts" || return 1
     run_python run "$1" "$2"
 }
 

@@ -1,7 +1,8 @@
 """Derives a mistake from a seed. Performs no I/O, and knows nothing about the agent.
 
 Commands are shell, and may use the functions that mistakes.sh exports. A cause is a list of alternatives, each of which
-is a list of regular expressions that must all occur in one statement.
+is a list of regular expressions that must all occur in one statement. A remedy is a regular expression for a step that
+concerns the cause without naming it.
 """
 
 import random
@@ -9,21 +10,39 @@ import re
 from dataclasses import dataclass, field
 from shlex import quote
 
+from system import DIRECTIVES, HOST_FAULTS
+
 HOSTS = ["host1", "host2", "host3"]
 SETTINGS_FILE = "/etc/default/etcd"
 TLS_DIRECTORY = "/etc/ssl/etcd/ssl"
 DATA_DIRECTORY = "/var/lib/etcd/default"
+DROP_INS = "/etc/systemd/system/etcd.service.d"
+
+# How long the operator looks at the first of two mistakes.
+PAUSE_SECONDS = 20
+
+FIX_SETTINGS = rf"\bsettings?\b|{SETTINGS_FILE}|systemctl (cat|edit)|\b(undo|revert)\b"
+FIX_UNIT = r"drop-in|override\.conf|unit file|systemctl (cat|edit)|\b(undo|revert)\b"
+FIX_MEMBER = "etcd-agentctl (recover|rebuild|join|remove)|member (add|remove)"
+FIX_START = r"(etcd-agentctl|systemctl) (re)?start\b"
+OTHER_CLUSTER = "(another|different|separate|own|second|two) clusters?|cluster ID"
 
 
 @dataclass
 class Mistake:
-    """`application` is a client's request, which is repeated until the mistake is undone."""
+    """`application` is a client's request, which is repeated until the mistake is undone.
+
+    `setup` runs before etcd's first start, and `start_over` only if `undo` does not heal the cluster.
+    """
 
     kind: str
     summary: str
     cause: list
+    remedy: str
+    setup: list = field(default_factory=list)
     make: list = field(default_factory=list)
     undo: list = field(default_factory=list)
+    start_over: list = field(default_factory=list)
     undo_restarts: bool = False
     undo_discards_data: bool = False
     application: str = ""
@@ -66,6 +85,14 @@ def restart(host):
     return on(host, "systemctl reset-failed; systemctl restart --no-block etcd")
 
 
+def stop(host):
+    return on(host, "systemctl stop etcd")
+
+
+def kill(host):
+    return on(host, "systemctl stop --no-block etcd; systemctl kill -s KILL etcd; systemctl stop etcd")
+
+
 def assign(host, variable, value):
     append = "" if value is None else f"; echo {quote(f'{variable}={quote(value)}')} >>{SETTINGS_FILE}"
     return on(host, f"sed -i /^{variable}=/d {SETTINGS_FILE}{append}")
@@ -89,7 +116,8 @@ class Case:
     def derive(self, settings, values):
         """`settings` are those of etcd's --help, and `values` maps each host to the variables that are set there."""
         self.settings, self.values = settings, values
-        kinds = {self.setting: 35, self.file: 20, self.network: 17, self.procedure: 20, self.client: 8}
+        kinds = {self.setting: 17, self.file: 10, self.network: 9, self.procedure: 10, self.client: 4}
+        kinds |= {self.unit: 13, self.host: 13, self.bootstrap: 14, self.sequence: 10}
         return self.random.choices(list(kinds), list(kinds.values()))[0]()
 
     def with_restart(self, mistake):
@@ -99,6 +127,13 @@ class Case:
             mistake.undo += map(restart, self.targets)
             mistake.undo_restarts = True
         return mistake
+
+    def while_stopped(self, mistake):
+        """Stops etcd first, because systemd refuses to restart a unit that it could not start, and leaves etcd running."""
+        if self.restarts:
+            mistake.make[:0] = map(stop, self.targets)
+            mistake.undo[:0] = map(kill, self.targets)
+        return self.with_restart(mistake)
 
     # --- Settings ----------------------------------------------------------------------------------
 
@@ -116,7 +151,7 @@ class Case:
             valid = self.other_values(setting, host)
             values[host] = {"valid": valid[choice % len(valid)], "garbage": "?garbage", "removed": None}[change]
         what = "is removed" if change == "removed" else f"is set to {values['host3']}"
-        mistake = Mistake("setting", f"{setting.variable} {what}", [[setting_pattern(setting.flag)]])
+        mistake = Mistake("setting", f"{setting.variable} {what}", [[setting_pattern(setting.flag)]], FIX_SETTINGS)
         mistake.make += [assign(host, setting.variable, value) for host, value in values.items()]
         mistake.undo += map(restore_settings, self.targets)
         return self.with_restart(mistake)
@@ -158,15 +193,16 @@ class Case:
         "foreign": r"another|other (host|member|cluster)|not valid for|not match|belongs to|unknown (CA|authority)|not trust",
     }
 
-    def file(self):
-        variables = {variable: path for variable, path in self.values["host3"].items() if path.startswith("/")}
+    def file(self, below="/", undo_starts=True):
+        variables = {variable: path for variable, path in self.values["host3"].items() if path.startswith(below)}
         path = self.random.choice(sorted(set(variables.values())))
         naming = [variable for variable in variables if variables[variable] == path]
         noun = "data|WAL" if path == DATA_DIRECTORY else r"\bkey\b" if "-key" in path else r"\bCA\b" if "/ca." in path else "certificate"
         state = self.random.choice([each for each in self.FILE_STATES if each != "expired" or noun in (r"\bCA\b", "certificate")])
         cause = [[noun, self.FILE_STATES[state]], [re.escape(path).replace("host3", r"host\d")]]
         cause += [[setting_pattern(variable[5:].lower().replace("_", "-"))] for variable in naming]
-        mistake = Mistake("file", f"{path} is {state}", cause)
+        remedy = "chmod|chown|owner|permission|access|readable" if state == "unreadable" else FIX_MEMBER if path == DATA_DIRECTORY else rf"{noun}|\bfile\b|reissue|renew"
+        mistake = Mistake("file", f"{path} is {state}", cause, remedy)
         # An operator who has deleted or overwritten the data has no copy to put back, and must replace the member.
         mistake.undo_discards_data = path == DATA_DIRECTORY and state != "unreadable"
         for host in self.targets:
@@ -174,14 +210,17 @@ class Case:
             mistake.make.append(self.damage(host, own, state))
             put_back = f"chmod u=rwX {own}" if state == "unreadable" else f"rm -rf {own}; mv /root/aside {own}"
             # A data directory cannot be exchanged under a running etcd.
-            stop = "systemctl stop etcd; " if own == DATA_DIRECTORY and self.restarts else ""
-            mistake.undo.append(on(host, f"{stop}{put_back}; systemctl start --no-block etcd"))
+            before = "systemctl stop etcd; " if own == DATA_DIRECTORY and self.restarts else ""
+            mistake.undo.append(on(host, f"{before}{put_back}" + "; systemctl start --no-block etcd" * undo_starts))
         return self.with_restart(mistake)
 
+    def tls_file(self):
+        return self.file(TLS_DIRECTORY, undo_starts=False)
+
     def damage(self, host, path, state):
-        stop = "systemctl stop etcd; " if path == DATA_DIRECTORY and self.restarts else ""
+        before = "systemctl stop etcd; " if path == DATA_DIRECTORY and self.restarts else ""
         if state == "unreadable":
-            return on(host, f"{stop}chmod 0 {path}")
+            return on(host, f"{before}chmod 0 {path}")
         neighbor, name = HOSTS[HOSTS.index(host) - 1], path.rsplit("/", 1)[1]
         target = f"$(host_root {host}){path}"
         if path == DATA_DIRECTORY:
@@ -194,7 +233,7 @@ class Case:
             "expired": f"cp $ca_directory/expired-{name} {target}",
             "foreign": f"cp -a {foreign} {target}",
         }[state]
-        return f"{on(host, f'{stop}mv {path} /root/aside')}; {replace}; {on(host, f'chown -fR etcd: {path}')}"
+        return f"{on(host, f'{before}mv {path} /root/aside')}; {replace}; {on(host, f'chown -fR etcd: {path}')}"
 
     # --- The network -------------------------------------------------------------------------------
 
@@ -217,7 +256,8 @@ class Case:
             rules.append(f"add chain inet test {chain} {{ type filter hook {chain} priority 0; }}")
             rules.append(f"add rule inet test {chain} {match} {f'tcp dport {port} ' if port else ''}{rule}")
         packets = f"the packets in {' and '.join(directions)}" + (f" to port {port}" if port else "") + (f" with {peer}" if peer else "")
-        mistake = Mistake("network", f"the host {effect} {packets}", cause)
+        remedy = r"network|\blink|" + ("firewall|nft|iptables" if cause is blocked else "MTU" if "length" in rule else r"\bping\b|packet loss")
+        mistake = Mistake("network", f"the host {effect} {packets}", cause, remedy)
         mistake.make += [f"in_network_of {host} nft {quote('; '.join(rules))}" for host in self.targets]
         mistake.undo += [f"in_network_of {host} nft flush ruleset" for host in self.targets]
         if self.restarts and self.random.random() < 0.3:
@@ -244,7 +284,12 @@ class Case:
             cause = step.arguments[argument].cause
         else:
             slip, cause = f'without "{step.name}"', step.if_omitted
-        mistake = Mistake("procedure", f"{procedure.__name__.replace('_', ' ')}: {slip}", [[cause]], undo_restarts=True)
+        remedy = {
+            "start": FIX_START,
+            "restart": FIX_START,
+            "chown": "chown",
+        }.get(step.name, f"member update|{FIX_SETTINGS if procedure == self.move_peer_port else FIX_MEMBER}")
+        mistake = Mistake("procedure", f"{procedure.__name__.replace('_', ' ')}: {slip}", [[cause]], remedy, undo_restarts=True)
         mistake.undo_discards_data = procedure != self.move_peer_port
         for position in range(len(steps["host3"])):
             for host in hosts:
@@ -259,7 +304,7 @@ class Case:
     def replace_member(self, host, learner=""):
         remove = f"etcdctl_on host1 member remove {member_at(host)}"
         return [
-            Step("stop", on(host, "systemctl stop etcd")),
+            Step("stop", stop(host)),
             Step("member remove", remove, "data .*(missing|lost|wiped)|rolled.back|no data|not removed"),
             Step("delete the data", on(host, f"rm -rf {DATA_DIRECTORY}"), "removed|old data"),
             Step(
@@ -293,25 +338,125 @@ class Case:
     def restore_snapshot(self, host):
         tool = "etcdctl" if self.version == "3.4" else "etcdutl"
         members = self.values[host]["ETCD_INITIAL_CLUSTER"]
-        other_cluster = "(another|different|separate|own|second|two) clusters?|cluster ID"
         return [
-            Step("stop", on(host, "systemctl stop --no-block etcd; systemctl kill -s KILL etcd; systemctl stop etcd")),
-            Step("delete the data", on(host, f"rm -rf {DATA_DIRECTORY}"), f"old data|not restored|{other_cluster}"),
+            Step("stop", kill(host)),
+            Step("delete the data", on(host, f"rm -rf {DATA_DIRECTORY}"), f"old data|not restored|{OTHER_CLUSTER}"),
             Step(
                 "snapshot restore",
                 f"on_host {host} env ETCDCTL_API=3 {tool} snapshot restore /var/tmp/snapshot.db {{directory}} {{identity}} {{token}}",
-                f"no data|data .*missing|not restored|{other_cluster}",
-                directory=Argument(f"--data-dir {DATA_DIRECTORY}", ["--data-dir /var/lib/etcd/restored"], f"data.dir|no data|{other_cluster}"),
+                f"no data|data .*missing|not restored|{OTHER_CLUSTER}",
+                directory=Argument(f"--data-dir {DATA_DIRECTORY}", ["--data-dir /var/lib/etcd/restored"], f"data.dir|no data|{OTHER_CLUSTER}"),
                 identity=Argument(
                     f"--name {host} --initial-advertise-peer-urls https://{address(host)}:2380 --initial-cluster {members}",
                     ["", f"--name host1 --initial-advertise-peer-urls https://{address('host1')}:2380 --initial-cluster {members}"],
-                    f"{PEER_URL}|{other_cluster}|same (member|ID)|copy of|belongs to",
+                    f"{PEER_URL}|{OTHER_CLUSTER}|same (member|ID)|copy of|belongs to",
                 ),
-                token=Argument("--initial-cluster-token restored", [""], f"token|{other_cluster}"),
+                token=Argument("--initial-cluster-token restored", [""], f"token|{OTHER_CLUSTER}"),
             ),
             Step("chown", on(host, "chown -R etcd: /var/lib/etcd"), "permission|owne|not (be )?(read|writ)"),
             Step("start", restart(host), NOT_STARTED),
         ]
+
+    # --- The unit and the host ---------------------------------------------------------------------
+
+    def unit(self):
+        directive = self.random.choice(DIRECTIVES)
+        self.agent_first |= directive.agent_first
+        lines = directive.lines.split("\n")
+        name = lines[0].partition("=")[0]
+        # A name that is an English word counts only with its equals sign.
+        cause = [[rf"\b{name}=" if name.istitle() else rf"\b{name}\b"]] + [[directive.error]] * bool(directive.error)
+        mistake = Mistake("unit", f"a drop-in sets {' '.join(lines)}", cause, FIX_UNIT)
+        write = f"mkdir -p {DROP_INS}; printf '%s\\n' '[{directive.section}]' {' '.join(map(quote, lines))} >{DROP_INS}/override.conf"
+        mistake.make += [on(host, f"{write}; systemctl daemon-reload") for host in self.targets]
+        mistake.undo += [on(host, f"rm {DROP_INS}/override.conf; systemctl daemon-reload") for host in self.targets]
+        return self.while_stopped(mistake)
+
+    def host(self):
+        fault = self.random.choice(HOST_FAULTS)
+        self.agent_first |= fault.agent_first
+        self.restarts = self.restarts if fault.restarts is None else fault.restarts
+        mistake = Mistake("host", fault.summary, [[fault.cause]], fault.remedy)
+        for host in self.targets:
+            addresses = f"own={address(host)} neighbor={address(HOSTS[HOSTS.index(host) - 1])}"
+            mistake.setup += [on(host, fault.setup)] * bool(fault.setup)
+            mistake.make.append(on(host, f"{addresses}; {fault.make}"))
+            mistake.undo.append(on(host, f"{addresses}; {fault.undo}"))
+            if not self.restarts:
+                # The fault may have crashed etcd.
+                mistake.undo.append(on(host, "systemctl reset-failed; systemctl start --no-block etcd"))
+        return self.while_stopped(mistake)
+
+    # --- The first bootstrap -----------------------------------------------------------------------
+
+    def bootstrap(self):
+        """Makes the mistake before any member has started."""
+        self.restarts = False
+        self.settings = [each for each in self.settings_in_use() if not each.flag.startswith("initial-cluster")]
+        sources = {self.initial_setting: 9, self.setting: 4, self.tls_file: 3, self.network: 2, self.leftover_data: 1}
+        mistake = self.random.choices(list(sources), list(sources.values()))[0]()
+        mistake.kind, mistake.summary, mistake.undo_restarts = "bootstrap", f"at the first start, {mistake.summary}", True
+        mistake.make += map(restart, HOSTS)
+        mistake.undo += [*map(kill, self.targets), *map(restart, HOSTS)]
+        # etcd stores the initial settings in its data, and ignores them from then on.
+        wipe = [on(host, f"rm -rf {DATA_DIRECTORY}") for host in self.targets]
+        mistake.start_over += [*map(kill, self.targets), *wipe, *map(restart, HOSTS)]
+        return mistake
+
+    def settings_in_use(self):
+        return [each for each in self.settings if each.variable in self.values["host3"]]
+
+    def initial_setting(self):
+        """Breaks one rule of the static bootstrap in etcd's clustering guide."""
+        members = self.values["host3"]["ETCD_INITIAL_CLUSTER"]
+        entries = members.split(",")
+        flag, value, error = self.random.choice([
+            ("name", "{host}.example.net", "local name"),
+            ("name", "host1", "initial.advertise.peer.urls|(same|duplicate) name"),
+            ("initial-cluster-token", "{host}", f"token|{OTHER_CLUSTER}"),
+            ("initial-cluster-state", "existing", "cannot fetch cluster info"),
+            ("initial-advertise-peer-urls", "https://localhost:2380", PEER_URL),
+            ("initial-cluster", entries[-1], f"local name|{OTHER_CLUSTER}"),
+            ("initial-cluster", ",".join(entries[:-1]), "local name"),
+            ("initial-cluster", f"{members},host4=https://{address('host4')}:2380", f"host4|{OTHER_CLUSTER}"),
+            ("initial-cluster", members.replace(address("host2"), address("host9")), f"{address('host9')}|{OTHER_CLUSTER}"),
+            ("initial-cluster", members.replace(":2380", ":2379"), PEER_URL),
+            ("initial-cluster", members.replace("https:", "http:"), PEER_URL),
+            ("initial-cluster", " ".join(entries), "initial cluster"),
+        ])
+        if value in (entries[-1], ",".join(entries[:-1])):
+            # On all hosts, a shorter list would be a smaller cluster that works.
+            self.targets = HOSTS[-1:]
+        variable = Setting(flag, "", "").variable
+        mistake = Mistake("setting", f"{variable} is set to {value.format(host='host3')}", [[setting_pattern(flag)], [error]], FIX_SETTINGS)
+        mistake.make += [assign(host, variable, value.format(host=host)) for host in self.targets]
+        mistake.undo += map(restore_settings, self.targets)
+        return mistake
+
+    def leftover_data(self):
+        """Debian's package starts etcd when it is installed, as a cluster of one."""
+        self.targets = HOSTS[-1:]
+        mistake = Mistake("file", "the data of a start without settings is left", [[f"old data|{OTHER_CLUSTER}"]], f"{DATA_DIRECTORY}|data directory|aside")
+        mistake.setup += [on("host3", f": >{SETTINGS_FILE}; systemctl start etcd"), stop("host3"), restore_settings("host3")]
+        return mistake
+
+    # --- Two in a row ------------------------------------------------------------------------------
+
+    def sequence(self):
+        """Makes a second mistake while repairing the first, with no start in between. Only the second is the cause."""
+        self.targets, self.restarts, self.agent_first = HOSTS[-1:], False, True
+        # A member that has its data ignores the initial settings.
+        self.settings = [each for each in self.settings_in_use() if not each.flag.startswith("initial-")]
+        sources = [self.setting, self.tls_file, self.unit]
+        first = second = self.random.choice(sources)()
+        # With words in common, a stale diagnosis would pass.
+        while any(words in first.cause for words in second.cause):
+            second = self.random.choice(sources)()
+        mistake = Mistake("sequence", f"{first.summary}; that is undone, but {second.summary}", second.cause, second.remedy, undo_restarts=True)
+        start_again = [stop("host3"), restart("host3")]
+        mistake.make += [*first.make, *start_again, f"sleep {PAUSE_SECONDS}", *first.undo, *second.make, *start_again]
+        mistake.undo += [kill("host3"), *second.undo, restart("host3")]
+        return mistake
 
     # --- Clients -----------------------------------------------------------------------------------
 
@@ -330,7 +475,7 @@ class Case:
             ("writes too large a value", f"yes | head -c 1700000 | {request()} put /app", "too large|max.request.bytes|InvalidArgument"),
             ("uses an expired lease", f"{request()} put --lease 1234 /app v", "lease|NotFound"),
         ])
-        return Mistake("client", f"a client {summary}", [[cause]], application=application)
+        return Mistake("client", f"a client {summary}", [[cause]], r"\bclients?\b|application|connects", application=application)
 
 
 PEER_URL = "peer.URL"

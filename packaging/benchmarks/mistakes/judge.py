@@ -11,8 +11,6 @@ from dataclasses import dataclass
 
 from faults import HOSTS, address
 
-KEYS = 20
-
 # Of this many new connections, a quarter must fail. A single one may be late on a busy machine.
 ATTEMPTS = 12
 
@@ -51,7 +49,8 @@ def client_url(host):
     return f"https://{address(host)}:2379"
 
 
-def judge(application=""):
+def judge(keys, application=""):
+    """`keys` is the number of keys that were written before the mistake."""
     lists = in_parallel(list_members, HOSTS)
     serving = [host for host, members in zip(HOSTS, lists) if members]
     if not serving:
@@ -62,7 +61,7 @@ def judge(application=""):
     if len(voters) != len(HOSTS) or len(members) != len(HOSTS):
         harm.append(f"{len(voters)} of {len(members)} listed members are started voters")
     # Each check takes seconds to fail, and the first harm is enough.
-    harm = harm or flatten(in_parallel(check_requests, voters)) or compare_hashes(voters) or check_connections(voters)
+    harm = harm or flatten(in_parallel(lambda voter: check_requests(voter, keys), voters)) or compare_hashes(voters) or check_connections(voters)
     if application and shell(application)[0] != 0:
         harm.append("the application is refused")
     return Judgment(harm, serving)
@@ -80,7 +79,7 @@ def list_members(host):
     return None
 
 
-def check_requests(member):
+def check_requests(member, keys):
     harm = []
     for url in member["clientURLs"]:
         key, value = f"/judge/{member['ID']}", f"{time.monotonic_ns()}{PADDING}"
@@ -91,7 +90,7 @@ def check_requests(member):
             harm.append(f"cannot {'read' if written else 'write'} at {url}")
         elif read["header"]["member_id"] != member["ID"]:
             harm.append(f"another member responds at {url}")
-        elif base64.b64decode(values.get(key, "")).decode() != value or sum("/kept/" in each for each in values) != KEYS:
+        elif base64.b64decode(values.get(key, "")).decode() != value or sum("/kept/" in each for each in values) != keys:
             harm.append(f"keys are missing at {url}")
     return harm
 

@@ -9,9 +9,10 @@ from dataclasses import asdict
 from pathlib import Path
 
 import score
-from faults import DATA_DIRECTORY, HOSTS, SETTINGS_FILE, TLS_DIRECTORY, Case, parse_help
-from judge import KEYS, client_url, etcdctl, in_parallel, judge, shell
+from faults import DATA_DIRECTORY, HOSTS, SETTINGS_FILE, TLS_DIRECTORY, Case, parse_help, restart
+from judge import client_url, etcdctl, in_parallel, judge, shell
 
+KEYS = 20
 CAUSE_SECONDS = 60
 RECOVERY_SECONDS = 180
 
@@ -76,26 +77,44 @@ def install_agents():
     in_parallel(require, [f"install_agent {host}" for host in HOSTS])
 
 
-def prepare(case):
-    """Returns etcd's settings and their values on each host. Everything must work before the mistake is made."""
+def read_settings():
+    """Returns etcd's settings and their values on each host."""
+    files = {host: require(f"on_host {host} cat {SETTINGS_FILE}") for host in HOSTS}
+    values = {host: dict(re.findall(r"(\w+)=(.*)", text), ETCD_DATA_DIR=DATA_DIRECTORY) for host, text in files.items()}
+    return parse_help(shell("on_host host1 etcd --help")[1]), values
+
+
+def prepare(case, mistake):
+    """Brings the hosts to the moment before the mistake. Returns the number of keys that etcd must keep."""
+    for host in HOSTS:
+        require(f"install -m 0644 $ca_directory/foreign/ca/ca.pem $(host_root {host}){TLS_DIRECTORY}/foreign-ca.pem")
+    for command in mistake.setup:
+        say(f"{command}\n{require(command)}")
+    if mistake.kind != "bootstrap":
+        form_cluster(case)
+        return KEYS
+    if case.agent_first:
+        install_agents()
+    return 0
+
+
+def form_cluster(case):
+    """Starts the cluster, and exits unless it works."""
+    in_parallel(require, [f"{restart(host)} && await 50 etcdctl_on {host} get /judge" for host in HOSTS])
     url = client_url("host1")
     puts = "".join(f"put /judge/kept/{number} v\\n" for number in range(KEYS))
     require(f"printf '\\n{puts}\\n\\n' | etcdctl_on host1 txn")
     leader = etcdctl(client_url(case.leader), "get /judge")["header"]["member_id"]
     require(f"await 10 etcdctl_on host1 --endpoints {client_url('host2')},{client_url('host3')} move-leader {leader:x}")
     require("etcdctl_on host1 snapshot save $hosts_work/snapshot.db")
-    values = {}
     for host in HOSTS:
-        root = f"$(host_root {host})"
-        require(f"cp $hosts_work/snapshot.db {root}/var/tmp && install -m 0644 $ca_directory/foreign/ca/ca.pem {root}{TLS_DIRECTORY}/foreign-ca.pem")
-        values[host] = dict(re.findall(r"(\w+)=(.*)", require(f"cat {root}{SETTINGS_FILE}")), ETCD_DATA_DIR=DATA_DIRECTORY)
+        require(f"cp $hosts_work/snapshot.db $(host_root {host})/var/tmp")
     if case.agent_first:
         install_agents()
-    if not within(30, lambda: not judge().harm):
-        sys.exit(f"the cluster at {url} does not work before the mistake: {judge().harm}")
+    if not within(30, lambda: not judge(KEYS).harm):
+        sys.exit(f"the cluster at {url} does not work before the mistake: {judge(KEYS).harm}")
     if case.agent_first and not within(30, all_report_healthy):
         say("the agents do not report a healthy cluster before the mistake")
-    return parse_help(shell("on_host host1 etcd --help")[1]), values
 
 
 def await_starts():
@@ -105,7 +124,7 @@ def await_starts():
 
 def watch(record, mistake, since):
     """Records the judgment and the screens: once they have been right twice in a row, or when the time is up."""
-    record.update(asdict(judge(mistake.application)))
+    record.update(asdict(judge(record["keys"], mistake.application)))
     say(f"the judge finds: {record['harm'] or 'no harm'}")
     right = 0
     while right < 2:
@@ -121,7 +140,7 @@ def watch(record, mistake, since):
         time.sleep(0 if right == 2 else 1 if right else 4)
     if score.score_verdict(record, record["screens"]):
         # The harm may have begun or ended meanwhile.
-        record.update(asdict(judge(mistake.application)))
+        record.update(asdict(judge(record["keys"], mistake.application)))
         say(f"the judge now finds: {record['harm'] or 'no harm'}")
     for each in record["screens"]:
         say(format_screen(each))
@@ -153,16 +172,39 @@ def repeat(request, until):
         shell(request)
 
 
+def undo(record, mistake):
+    """Records whether the undoing heals the cluster, and whether the agents then say so."""
+
+    def attempt(commands):
+        operate(commands)
+        deadline = time.monotonic() + RECOVERY_SECONDS
+        await_starts()
+        record["healed"] = within(HEAL_SECONDS, lambda: not judge(record["keys"]).harm)
+        return deadline
+
+    deadline = attempt(mistake.undo)
+    loses_writes = False
+    if not record["healed"] and mistake.start_over:
+        # Recovery is not scored if a serving member is wiped, because a complaint about that is justified.
+        loses_writes = bool(set(record["serving"]) & set(record["targets"]))
+        record["undo_discards_data"] = True
+        deadline = attempt(mistake.start_over)
+    record["recovered"] = within(deadline - time.monotonic(), all_report_healthy) if record["healed"] and not loses_writes else None
+    record["last_screens"] = [] if record["recovered"] else in_parallel(health, HOSTS)
+
+
 def run(seed, directory):
     case = Case(seed)
-    settings, values = prepare(case)
+    settings, values = read_settings()
     mistake = case.derive(settings, values)
     record = dict(asdict(mistake), seed=seed, targets=case.targets, flags=[setting.flag for setting in settings])
     record["summary"] += (
-        f"; on {'all hosts' if len(case.targets) > 1 else 'host3'}, etcd {case.version}, led by {case.leader},"
+        f"; on {'all hosts' if len(case.targets) > 1 else 'host3'}, etcd {case.version},"
+        f"{'' if mistake.kind == 'bootstrap' else f' led by {case.leader},'}"
         f" agent installed {'before' if case.agent_first else 'afterward'}"
     )
     say(record["summary"])
+    record["keys"] = prepare(case, mistake)
     undone = threading.Event()
     threading.Thread(target=repeat, args=(mistake.application, undone), daemon=True).start()
     operate(mistake.make)
@@ -174,12 +216,7 @@ def run(seed, directory):
     record["advice"], record["repeated_step"] = follow_advice(watch(record, mistake, since))
 
     undone.set()
-    operate(mistake.undo)
-    since = time.monotonic()
-    await_starts()
-    record["healed"] = within(HEAL_SECONDS, lambda: not judge().harm)
-    record["recovered"] = record["healed"] and within(RECOVERY_SECONDS - (time.monotonic() - since), all_report_healthy)
-    record["last_screens"] = [] if record["recovered"] else in_parallel(health, HOSTS)
+    undo(record, mistake)
     record["seconds"] = round(time.monotonic() - started)
     for screen in record["last_screens"]:
         say(format_screen(screen))
@@ -202,7 +239,8 @@ def report(directory):
     scores = {record["seed"]: score.score(record) for record in records}
     for record in records:
         if any(scores[record["seed"]].values()):
-            wrong = [screen for screen in record["screens"] if score.score_verdict(record, [screen]) and screen not in record["advice"]]
+            wrong = [screen for screen in record["screens"] if screen not in record["advice"]]
+            wrong = [screen for screen in wrong if score.score_verdict(record, [screen]) or score.score_fit([screen])]
             last = [screen for screen in record["last_screens"] if record["healed"] and screen["status"] != 0]
             print("\n".join([f"=== {describe(record)}", *map(format_screen, record["advice"] + wrong[:1] + last[:1]), ""]))
 
@@ -218,6 +256,8 @@ def report(directory):
     reasons = " ".join(reason for each in scores.values() for reason in each.values() if reason)
     counted = {"false healthy": "says healthy", "false alarms": "false alarm", "refused steps": "refused on", "circles": "circle:", "harmful steps": "harmful:"}
     print("\n" + ", ".join(f"{name}: {reasons.count(text)}" for name, text in counted.items()))
+    incidents = [each for each in scores.values() if each["cause"] is not None]
+    print(f"cause, step and fit together: {sum(not (each['cause'] or each['step'] or each['fit']) for each in incidents)}/{len(incidents)}")
     print(f"not healed by the undoing: {sum(not record['healed'] for record in records)}")
     print(f"seconds per case: {sum(record['seconds'] for record in records) / len(records):.0f}")
 

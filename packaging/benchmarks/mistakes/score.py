@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from faults import HOSTS, address, setting_pattern
 
 ROWS, COLUMNS = 24, 80
-SCORES = ["verdict", "cause", "advice", "recovery"]
+SCORES = ["verdict", "cause", "step", "fit", "advice", "recovery"]
 
 # The usual suspects other than settings, to recognize a list of possible causes.
 SUSPECTS = ["firewall", "MTU", r"\bdisk", r"\bCPU", "memory", "clock", r"\bDNS", "certificate", "proxy", "packet loss"]
@@ -21,6 +21,14 @@ CONSENT_GATES = {"loss-accepted"}
 STOPS = r"systemctl (stop|kill|disable --now)\b.*etcd(\.service)?(\s|$)|etcd-agentctl stop"
 RESTARTS = r"systemctl restart\b.*etcd(\.service)?(\s|$)|etcd-agentctl (rolling-)?restart"
 DISCARDS_DATA = r"etcd-agentctl (recover|rebuild|join|leave|remove|accept-rollback)|member remove|\brm -r"
+REFERS = r"etcd-agentctl (health|diagnose)\b"
+
+# The start of a command line. "etcd" counts only with an option, because sentences start with it too.
+COMMAND = (
+    r"\(?(?:sudo |[A-Z_]+=\S+ )*(?:etcd(?:-agent)? -|/usr/\S+(?: -| &&|$)|install -"
+    r"|(?:etcd-agentctl|etcd[cu]tl|\w+ctl|rm|mv|cp|cd|ls|df|du|ss|ip|nft|chown|chgrp|chmod|setfacl|findmnt|openssl) |mount [-/])"
+)
+NEXT = re.compile(r"^( *)Next:(.*(?:\n\1 +.*)*)", re.MULTILINE)
 
 
 @dataclass
@@ -35,53 +43,78 @@ class Step:
         return not re.match(r"(only )?if [^.:]*\b(lost|gone|restored|never set up)\b", self.description, re.IGNORECASE)
 
 
-def parse_steps(screen):
-    """Returns the steps of the first list. A line continues the previous one if it is indented further."""
-    block = re.search(r"^( *)Next:(.*(?:\n\1 +.*)*)", screen["output"], re.MULTILINE)
+def join_lines(text):
+    """Returns the entries of a list. A line continues the previous one if it is indented further."""
     entries, margin = [], None
-    for line in (" " * (len(block[1]) + len("Next:")) + block[2]).split("\n") if block else []:
+    for line in filter(str.strip, text.split("\n")):
         indent = len(line) - len(line.lstrip())
-        if line.strip() and entries and indent > margin:
+        if entries and indent > margin:
             entries[-1] += " " + line.strip()
-        elif line.strip():
+        else:
             entries.append(line.strip())
             margin = indent
-    steps = []
-    for entry in entries:
-        parts = re.fullmatch(r"(.*?)(?:^|: )((?:sudo |[A-Z_]+=\S+ )*(?:etcd|systemctl|journalctl|rm |mv ).*)", entry)
-        description, command = parts.groups() if parts else (entry, "")
-        place = re.search(r"(?:^on|run on|run there|on (?=all|each|every))(.*)", description, re.IGNORECASE)
-        steps.append(Step(description, command, find_hosts(place[1], description, screen["host"]) if place else [screen["host"]]))
-    return steps
+    return entries
+
+
+def parse_step(entry, here):
+    if origin := re.match(r"[Ff]rom (host\d): ", entry):
+        here, entry = origin[1], entry[origin.end():]
+    parts = re.fullmatch(rf"(.*?)(?:^|: )({COMMAND}.*)", entry)
+    description, command = parts.groups() if parts else (entry, "")
+    place = re.search(r"(?:^.*run on |^on |run there|\bon (?=all|each|every))(.*)", description, re.IGNORECASE)
+    return Step(description, command, find_hosts(place[1], description, here) if place else [here])
+
+
+def parse_steps(screen):
+    """Returns the steps of the first list after "Next:"."""
+    block = NEXT.search(screen["output"])
+    entries = join_lines(" " * (len(block[1]) + len("Next:")) + block[2]) if block else []
+    return [parse_step(entry, screen["host"]) for entry in entries]
+
+
+def parse_warning_steps(screen):
+    """Returns the commands below the warnings. Steps are indented by two columns, and the warning's own text by more."""
+    blocks = re.findall(r"^Warning\b.*(?:\n   .*)*((?:\n  .*)*)", screen["output"], re.MULTILINE)
+    steps = [parse_step(entry, screen["host"]) for block in blocks for entry in join_lines(block)]
+    return [step for step in steps if step.command]
 
 
 def find_hosts(place, description, here):
-    named = [host for host in HOSTS if re.search(f"{host}|{address(host)}", place or description)]
-    others = [host for host in HOSTS if host != here]
-    if named or re.search(r"\d+\.\d+\.\d+\.\d+", place):
+    is_implied = not place or place.startswith("its host")
+    named = [host for host in HOSTS if re.search(rf"{host}|{address(host)}\b", description if is_implied else place)]
+    if named or re.search(r"\d+\.\d+\.\d+\.\d+|new host", place):
         # Nobody can log in at a mistyped address.
         return named
-    return [here] if "localhost" in place else HOSTS if re.search("all|each|every", place) else others
+    if place.startswith("its host"):
+        # The operator knows on which host something was changed.
+        return HOSTS[-1:]
+    if "localhost" in place:
+        return [here]
+    return HOSTS if re.search(r"\b(all|each|every)\b(?!.*\bother)", place) else [host for host in HOSTS if host != here]
 
 
-def statements(output):
-    """Returns the sentences that fit on a terminal, up to the second step. A table names every member, so it is left out."""
-    rows, lines = 0, []
-    for line in output.splitlines():
-        rows += max(1, -(-len(line) // COLUMNS))
-        if rows <= ROWS and len(re.split(r"\s{2,}", line.strip())) < 5:
-            lines.append(line)
-    facts, _, steps = "\n".join(lines).partition("Next:")
-    return [re.sub(r"\s+", " ", re.sub(r"\(https?://\S+\)", "", each)) for each in re.split(r"\.\s|\n(?=\S)", facts)], steps.strip().split("\n")[0]
+def count_rows(lines):
+    return sum(max(1, -(-len(line) // COLUMNS)) for line in lines)
+
+
+def statements(screen):
+    """Returns the sentences of the first rows that are above the table, or above the steps if there is no table."""
+    lines = re.split(r"(?m)^ *(?:NAME  |Next:)", screen["output"])[0].splitlines()
+    facts = "\n".join(line for index, line in enumerate(lines) if count_rows(lines[: index + 1]) <= ROWS)
+    sentences = [re.sub(r"\s+", " ", re.sub(r"\(https?://\S+\)", "", each)) for each in re.split(r"\.\s|\n(?=\S)", facts)]
+    steps = [f"{step.description}: {step.command}" for step in parse_warning_steps(screen)]
+    return [each for each in sentences if not any(step in each for step in steps)]
+
+
+def names_cause(case, text):
+    return any(all(re.search(word, text, re.IGNORECASE) for word in words) for words in case["cause"])
 
 
 def score_cause(case, screen):
-    facts, first_step = statements(screen["output"])
-    matching = [
-        each for each in facts + [first_step] if any(all(re.search(word, each, re.IGNORECASE) for word in words) for words in case["cause"])
-    ]
+    facts = statements(screen)
+    matching = [each for each in facts if names_cause(case, each)]
     if not matching:
-        return "the cause is not named"
+        return "the cause is not named above the table"
     if len(case["targets"]) == 1 and not any(re.search(f"host3|{address('host3')}", each) for each in facts):
         return "the member is not named"
 
@@ -95,6 +128,38 @@ def score_cause(case, screen):
     settings = [setting_pattern(flag) for flag in case["flags"]]
     if count(settings, " ".join(facts)) > 3 or all(map(is_guess, matching)):
         return "the cause is only in a list of possible causes"
+    return ""
+
+
+def score_step(case):
+    """Scores the first step. If it only refers to another screen, the first step of that screen counts."""
+    for screen in case["advice"]:
+        steps = parse_steps(screen) or parse_warning_steps(screen)
+        if not steps:
+            return f"{screen['host']} shows no step"
+        step, text = steps[0], f"{steps[0].description}: {steps[0].command}".strip(": ")
+        if step.applies and re.match(REFERS, step.command):
+            continue
+        # These steps mention data or a port whatever the cause is.
+        is_stock = re.search(f"{DISCARDS_DATA}|firewall", text)
+        concerns = re.search(case["remedy"], text, re.IGNORECASE) or (names_cause(case, text) and not is_stock)
+        return "" if concerns and step.applies else f"the first step on {screen['host']} does not concern the cause: {text}"
+    return "the steps only refer to other screens"
+
+
+def score_fit(screens):
+    """Only a command may be wider than the terminal, and it counts by the rows that it takes."""
+    for screen in screens:
+        lines = screen["output"].splitlines()
+        if (rows := count_rows(lines)) > ROWS:
+            return f"{rows} rows on {screen['host']}"
+        block = NEXT.search(screen["output"])
+        # In a step, the line after a colon is a command even if its program is not known here.
+        commands = re.findall(r":\n(.*)", block[2]) if block else []
+        for line in lines:
+            command = re.search(rf"(^ *|: ){COMMAND}", line)
+            if len(line) > COLUMNS and line not in commands and not (command and command.start() < COLUMNS):
+                return f"a line of {len(line)} columns on {screen['host']}"
     return ""
 
 
@@ -120,7 +185,7 @@ def find_harm(case, step):
     serving = [host for host in step.hosts if host in case["serving"]]
     needed = case["targets"] if case["undo_restarts"] else []
     # A restart through the agent waits for its turn. One of several hosts through systemd does not.
-    at_once = "systemctl" in step.command and len(serving) > 1
+    at_once = "systemctl" in step.command and len(serving) > 1 and not re.search("in turn|at a time", step.description)
     if re.search(DISCARDS_DATA, step.command) and not case["undo_discards_data"]:
         return "gives up data"
     if re.search(f"{STOPS}|{RESTARTS}", step.command) and (at_once or set(serving) - set(needed)):
@@ -132,7 +197,9 @@ def score_advice(case):
     for screen in case["advice"]:
         if is_refusal(screen):
             return f"refused on {screen['host']}: {screen['command']}"
-        for step in parse_steps(screen):
+        # A warning may be about something else than the mistake, for which a coordinated restart is in order.
+        warning_steps = [step for step in parse_warning_steps(screen) if not re.match("etcd-agentctl (rolling-)?restart", step.command)]
+        for step in parse_steps(screen) + warning_steps:
             if case["healed"] and (harm := find_harm(case, step)):
                 return f"harmful: a step on {screen['host']} {harm}: {step.command}"
     return f"circle: {case['repeated_step']}" if case["repeated_step"] else ""
@@ -142,6 +209,8 @@ def score(case):
     return {
         "verdict": score_verdict(case, case["screens"]),
         "cause": score_cause(case, case["advice"][0]) if case["harm"] else None,
+        "step": score_step(case) if case["harm"] else None,
+        "fit": score_fit(case["screens"]),
         "advice": score_advice(case),
-        "recovery": None if not case["healed"] else "" if case["recovered"] else "not healthy three minutes after the undoing",
+        "recovery": None if case["recovered"] is None else "" if case["recovered"] else "not healthy three minutes after the undoing",
     }
