@@ -18,7 +18,7 @@ import jnr.unixsocket.UnixSocketChannel;
  *
  * <p>Run it as root, with com.github.jnr:jnr-unixsocket, com.google.code.gson:gson and their dependencies in lib:
  *
- * <pre>java -cp 'lib/*' RestartIfHealthy.java /run/etcd-agent/agent.sock 'new certificates'</pre>
+ * <pre>java -cp 'lib/*' RestartIfHealthy.java /run/etcd-agent/agent.sock 'new settings'</pre>
  *
  * <p>Exits with 0 if the member was restarted, 2 for wrong arguments, and otherwise with 1.
  */

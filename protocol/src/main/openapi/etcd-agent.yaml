@@ -310,7 +310,7 @@ paths:
           application/json:
             schema: { $ref: "#/components/schemas/OperationRequest" }
             examples:
-              restart: { value: { kind: restart, reason: new certificates, settleSeconds: 5 } }
+              restart: { value: { kind: restart, reason: new settings, settleSeconds: 5 } }
               restartWithHook: { value: { kind: restart, reason: security updates, hook: patch-host } }
               reboot: { value: { kind: restart, reason: new kernel, hook: reboot } }
               dryRun: { value: { kind: restart, dryRun: true } }
@@ -414,7 +414,7 @@ paths:
             schema: { $ref: "#/components/schemas/RolloutRequest" }
             examples:
               restartAll: { value: { } }
-              restartSome: { value: { reason: new certificates, members: [etcd-1, 9bf1b35fc7761a23], settleSeconds: 5 } }
+              restartSome: { value: { reason: new settings, members: [etcd-1, 9bf1b35fc7761a23], settleSeconds: 5 } }
               rebootAtNight: { value: { hook: reboot-if-required, window: "Sat 02:00-05:00", reason: security updates } }
               upgrade: { value: { kind: upgrade, targetVersion: 3.6.17, hook: install-etcd-archive } }
               defragmentAll: { value: { kind: defragment } }

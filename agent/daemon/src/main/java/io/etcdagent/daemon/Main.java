@@ -1,5 +1,7 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.datadir.files.CurrentUser;
+
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.Setting;
@@ -186,6 +188,10 @@ public final class Main {
     }
 
     private int checkConfig(ConfigReport report) {
+        // Another user would find problems with every file that only etcd's user can read.
+        if (!CurrentUser.isRoot() && report.discoveryResult().unitUser().filter(CurrentUser::differsFrom).isPresent()) {
+            return fail(EXIT_USAGE, "only root and etcd's user can check etcd's files; run: sudo etcd-agent --check-config");
+        }
         List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
         report.config()
                 .flatMap(config -> RestoredData.findRestoreTool(platform.etcdSearchPath(config.deployment())))
@@ -202,7 +208,12 @@ public final class Main {
         }
         checkedReport.print(out);
         checkedReport.errors().forEach(error -> err.println("etcd-agent: " + error));
-        return checkedReport.isValid() ? 0 : EXIT_USAGE;
+        if (!checkedReport.isValid()) {
+            out.println("The check failed.");
+            return EXIT_USAGE;
+        }
+        out.println(checkedReport.problems().isEmpty() ? "The check passed." : "The check passed, with warnings.");
+        return 0;
     }
 
     /**

@@ -129,6 +129,7 @@ class MainTest {
         assertTrue(hasLine(result.out(), "ETCD_AGENT_LOG_LEVEL +debug +environment"), result.toString());
         assertTrue(hasLine(result.out(), "ETCD_AGENT_UNIT +etcd.service +default"), result.toString());
         assertTrue(hasLine(result.out(), "PROBLEM  etcd not found. Install it"), result.toString());
+        assertEquals("The check failed.", result.out().get(result.out().size() - 1));
         assertEquals(2, result.status());
     }
 

@@ -859,26 +859,25 @@ public final class Backups implements AutoCloseable {
             return new CheckView(
                     "backup-age",
                     degraded ? CheckState.WARNING : CheckState.OK,
-                    latest
-                            + describeErrors()
-                                    .map(reason -> " On this node: " + reason)
-                                    .orElse(""),
+                    describeErrors().map(reason -> "On this node: " + reason + (reason.endsWith(".") ? " " : ". ")).orElse("") + latest,
                     (double) status.age().toSeconds(),
                     maxAgeSeconds,
                     "seconds",
                     BACKUP_RATIONALE,
-                    degraded ? spelling.spell(remedy()) : List.of());
+                    degraded ? spelling.spell(remedy(overdue)) : List.of());
         });
     }
 
-    private List<Step> remedy() {
+    private List<Step> remedy(boolean overdue) {
         RevisionDrop drop = revisionDrop;
-        return drop != null
-                ? List.of(Steps.previewRebuild(
-                        Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(Path.of(drop.higherBackup()))))
-                : List.of(
-                        Step.here("To find the cause", new Shell("journalctl -u etcd-agent -g '[Bb]ackup'")),
-                        Step.here("To create a backup now", Call.of(Call.Kind.BACK_UP)));
+        if (drop != null) {
+            return List.of(Steps.previewRebuild(
+                    Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(Path.of(drop.higherBackup()))));
+        }
+        Step findCause = Step.here("To find the cause", new Shell("journalctl -u etcd-agent -g '[Bb]ackup'"));
+        return overdue || lastError != null
+                ? List.of(findCause, Step.here("To create a backup now", Call.of(Call.Kind.BACK_UP)))
+                : List.of(findCause);
     }
 
     @Override

@@ -115,10 +115,6 @@ public record ConfigReport(
                         .toList());
     }
 
-    private static String currentUser() {
-        return System.getProperty("user.name", "?");
-    }
-
     /** Checks the certificates of the connection between the agent and its member. */
     private static List<ConfigProblem> checkEtcdCertificates(AgentConfig config, Instant now) {
         List<ConfigProblem> problems = new ArrayList<>();
@@ -173,13 +169,7 @@ public record ConfigReport(
                                         "Check ETCD_AGENT_LISTEN_CERT, ETCD_AGENT_LISTEN_KEY and ETCD_AGENT_LISTEN_CACERT"
                                                 + " in /etc/default/etcd-agent"))))
                 .flatMap(Optional::stream);
-        Stream<ConfigProblem> userMismatch = discoveryResult.unitUser().stream()
-                .filter(user -> !user.equals(currentUser()))
-                .map(user -> ConfigProblem.warning(
-                        "This check runs as " + currentUser() + ", but the agent runs as " + user
-                                + ", so file permissions may differ",
-                        "Run: sudo etcd-agent --check-config"));
-        return withProblems(Stream.concat(fileProblems, userMismatch).toList());
+        return withProblems(fileProblems.toList());
     }
 
     private static Optional<ConfigProblem> checkTlsFiles(TlsFiles files) {

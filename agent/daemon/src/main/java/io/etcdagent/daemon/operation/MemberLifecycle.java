@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
@@ -225,9 +227,11 @@ public final class MemberLifecycle {
         String label = run.node().label();
         String action = run.request().kind() == OperationKind.START ? "started" : "restarted";
         if (!failedGates.isEmpty() && !StartGates.isMismatch(failedGates)) {
-            Notice notice = Notice.of(label + " was " + action + " but is not healthy.")
+            Assessment assessment = diagnose(run);
+            boolean down = assessment.process() == ProcessState.DOWN || assessment.process() == ProcessState.CRASH_LOOP;
+            Notice notice = Notice.of(label + (down ? " is down: etcd failed to start." : " was " + action + " but is not healthy."))
                     .withDetails(priorFailures)
-                    .withDetail(diagnose(run))
+                    .withDetail(assessment.cause())
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
                     .withNext(NextStep.findCause())
@@ -280,10 +284,10 @@ public final class MemberLifecycle {
                 result);
     }
 
-    /** Returns the cause of the member's failure, and publishes its log line. */
-    private String diagnose(OperationRun run) {
+    /** Assesses the member's failure, and publishes its log line. */
+    private Assessment diagnose(OperationRun run) {
         Assessment assessment = advisor.assess(observer.observe());
         assessment.logLine().ifPresent(line -> run.reportOutput("etcd", line));
-        return assessment.cause();
+        return assessment;
     }
 }

@@ -58,7 +58,7 @@ public abstract class Operation {
     }
 
     protected final void enterDryRun() {
-        run.events().enterPhase(Phase.CHECK, "checking the gates (dry run)");
+        run.events().enterPhase(Phase.CHECK, "running the safety checks");
     }
 
     /** Returns the result of a dry run, which lists all gates, including those that pass. */

@@ -109,7 +109,7 @@ public final class SafeStop {
                 throw OperationAbortedException.refused(failedGates);
             }
         }
-        run.enterPhase(Phase.QUEUE, "requesting the restart lock");
+        run.enterPhase(Phase.QUEUE, "waiting for this member's turn");
         try {
             awaitLock();
         } catch (ContentionException e) {
@@ -163,7 +163,7 @@ public final class SafeStop {
 
     /** Waits until all gates pass, and refuses the operation if its gate timeout expires first. */
     public void awaitGates() throws OperationAbortedException, InterruptedException {
-        run.enterPhase(Phase.CHECK, "checking the gates");
+        run.enterPhase(Phase.CHECK, "running the safety checks");
         List<GateView> results = run.poller(GATE_POLL_INTERVAL)
                 .withBackoffFrom(INITIAL_GATE_POLL_INTERVAL)
                 .poll(

@@ -1,5 +1,7 @@
 package io.etcdagent.datadir.files;
 
+import java.nio.file.FileSystems;
+import java.nio.file.attribute.UserPrincipalLookupService;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -15,6 +17,16 @@ public final class CurrentUser {
     /** Returns whether this process runs as root. Returns true if the user cannot be determined. */
     public static boolean isRoot() {
         return IS_ROOT;
+    }
+
+    /** Returns whether this process is known not to run as the user, who is given by name or by ID. */
+    public static boolean differsFrom(String user) {
+        UserPrincipalLookupService users = FileSystems.getDefault().getUserPrincipalLookupService();
+        try {
+            return !users.lookupPrincipalByName(user).equals(users.lookupPrincipalByName(String.valueOf(effectiveUid())));
+        } catch (IOException e) {
+            return false;
+        }
     }
 
     private static boolean readIsRoot() {

@@ -47,7 +47,7 @@ public final class UnixListener implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(UnixListener.class);
 
-    private static final String FORBIDDEN_HINT = "Only root and the agent's user have full access. Try sudo.";
+    private static final String FORBIDDEN_HINT = "Try sudo: only root and the agent's user have full access.";
 
     /** The group whose members may connect. It is created when the package is installed. */
     private static final String GROUP = "etcd-agent";

@@ -647,7 +647,7 @@ final class FailureCatalog {
                 .build(
                         finding.blocksRestart()
                                 ? "Do not start or restart etcd, or reboot this host, until this is fixed."
-                                : "Do not replace the member because of this.",
+                                : "This alone is no reason to replace the member.",
                         unusableData ? OPERATOR_DECISION : NOT_RECOMMENDED);
     }
 
@@ -665,8 +665,8 @@ final class FailureCatalog {
                         OPERATOR_DECISION)
                 : entry.build(
                         finding.symptom().isEvidence()
-                                ? "Do not replace a member because of this."
-                                : "Do not replace a member: its data is not the cause.",
+                                ? "This alone is no reason to replace a member."
+                                : "Replacing a member would not fix this: its data is not the cause.",
                         NOT_RECOMMENDED);
     }
 

@@ -273,6 +273,10 @@ public final class RecoverGates {
         Set<MemberId> leaders = Set.copyOf(others.leaders().values());
         boolean localIsLeader = others.subject().isPresent()
                 && leaders.equals(Set.of(others.subject().get().id()));
+        if (localIsLeader && others.subject().filter(others.cluster()::isServing).isPresent()) {
+            // No election is to be expected.
+            return fail("This member is the leader.").withCause(GateId.MEMBER_DEAD);
+        }
         return localIsLeader
                 ? fail("The other members still report this member as their leader.", AWAIT_ELECTION)
                 : StopGates.agreedLeader(others, GateId.QUORUM_AFTER_STOP);

@@ -373,7 +373,7 @@ public final class StopGates {
     /** Passes if no other member is down for maintenance. */
     static GateResult noOtherDisruption(RecordState record) {
         if (record instanceof RecordState.None) {
-            return pass("There is no disruption record.");
+            return pass("No other member is under maintenance.");
         }
         if (record instanceof RecordState.Owned owned) {
             return pass("The disruption record belongs to this operation, " + owned.operation() + ".");

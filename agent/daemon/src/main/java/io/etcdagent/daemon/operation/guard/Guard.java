@@ -425,8 +425,8 @@ public final class Guard {
         return localEtcd.unit().isGuarded()
                 ? check(CheckState.OK, "The guard is enabled.")
                 : check(
-                        CheckState.OK,
-                        "The guard is not enabled.",
+                        CheckState.UNKNOWN,
+                        "The guard is not enabled, so other programs' restarts are not checked.",
                         NextStep.here("To enable it", new Shell("systemctl enable --now etcd-agent-guard")));
     }
 

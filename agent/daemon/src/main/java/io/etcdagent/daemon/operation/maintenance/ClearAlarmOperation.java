@@ -84,7 +84,7 @@ public final class ClearAlarmOperation extends Operation {
     @Override
     public OperationResult run() throws InterruptedException {
         try {
-            run.enterPhase(Phase.CHECK, "checking the gates");
+            run.enterPhase(Phase.CHECK, "running the safety checks");
             ClusterView initialCluster = requireGates();
             OptionalLong configuredQuota = storage.quota().get();
             quota = configuredQuota.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configuredQuota;

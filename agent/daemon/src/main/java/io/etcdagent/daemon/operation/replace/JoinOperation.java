@@ -90,7 +90,7 @@ public final class JoinOperation extends MemberReplacement {
             run.events().setTargetCluster(run.node().cluster());
             return super.run();
         }
-        run.events().enterPhase(Phase.CHECK, "checking the gates");
+        run.events().enterPhase(Phase.CHECK, "running the safety checks");
         Evaluation evaluation = gateCheck.evaluate(GateStage.withoutLock(run));
         evaluation.cluster().ifPresent(this::reportCluster);
         if (evaluation.alreadyJoined()) {

@@ -162,7 +162,7 @@ public final class RebuildOperation extends ResumableOperation {
 
     /** Does everything that can be done while etcd runs, and leaves the staged data for the commit. */
     private OperationResult prepareForCommit() throws OperationAbortedException, InterruptedException {
-        run.enterPhase(Phase.CHECK, "checking the gates");
+        run.enterPhase(Phase.CHECK, "running the safety checks");
         checkBackup();
         RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
         refuseIfGateFails(evidence);
@@ -219,7 +219,7 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     private void prepare() throws OperationAbortedException, InterruptedException {
-        run.enterPhase(Phase.CHECK, "checking the gates");
+        run.enterPhase(Phase.CHECK, "running the safety checks");
         boolean prepared = run.request().step() == RebuildStep.COMMIT;
         if (prepared) {
             takePreparation();

@@ -49,7 +49,7 @@ public final class RebuildStopOperation extends Operation {
     @Override
     public OperationResult run() throws InterruptedException {
         // A checkpoint before the stop would displace that of an unfinished restart, which a crash must still complete.
-        run.events().enterPhase(Phase.CHECK, "checking the gates");
+        run.events().enterPhase(Phase.CHECK, "running the safety checks");
         List<GateView> failedGates = Gate.failed(checkGates(GateStage.withoutLock(run)));
         if (!failedGates.isEmpty()) {
             return OperationResult.refused(OperationKind.STOP, failedGates);

@@ -70,7 +70,8 @@ class MutualTlsTest {
                 .readUntil("}");
 
         assertTrue(response.startsWith("HTTP/1.1 403 "), response);
-        assertTrue(response.contains("has the role 'none'. Roles are assigned by the ETCD_AGENT_REMOTE_*"), response);
+        assertTrue(response.contains("has the role 'none'."), response);
+        assertTrue(response.contains("Permission denied. Roles are assigned by the ETCD_AGENT_REMOTE_*"), response);
         assertEquals(1, audit.lines().size(), audit.lines()::toString);
         String line = audit.lines().get(0);
         assertTrue(line.startsWith("certificate \"x\\\" (cn:operator) from "), line);

@@ -293,6 +293,14 @@ class RecoverGatesTest extends AbstractGatesTest {
     }
 
     @Test
+    void messages_servingLeader_announceNoElection() {
+        assertMessages(
+                localDown().reachable(1).reportsLeader(2, id(1)).reportsLeader(3, id(1)),
+                GateId.ONE_LEADER,
+                "This member is the leader.");
+    }
+
+    @Test
     void messages_smallCluster_describeDataLossRisk() {
         assertMessages(
                 ClusterFixture.withFailedLocalMember(1),

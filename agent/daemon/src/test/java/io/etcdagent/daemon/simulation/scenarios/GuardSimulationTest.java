@@ -477,7 +477,8 @@ class GuardSimulationTest {
             assertEquals(CheckState.WARNING, cluster.guardCheck(cluster.host));
             // A reboot cannot be canceled, so holding it back would only take all hosts down together later.
             assertEquals(Decision.PROCEED, SimulatedGuard.ask(cluster.host, new GuardRequest(Job.REBOOT, false)));
-            assertEquals(CheckState.OK, cluster.guardCheck(cluster.host));
+            // The warning has ended. A simulated host does not report its guard as enabled.
+            assertEquals(CheckState.UNKNOWN, cluster.guardCheck(cluster.host));
         });
     }
 
