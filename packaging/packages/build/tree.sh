@@ -175,7 +175,7 @@ install_man_page() {
 # print_commands [COMMAND…]: prints the help of an etcd-agentctl command and, recursively, of its subcommands.
 print_commands() {
     local help name
-    help=$("$tree/usr/bin/etcd-agentctl" "$@" --help)
+    help=$("$tree/usr/bin/etcd-agentctl" help --all "$@")
     escape_mdoc <<<"$help" | awk -f "$sources/build/help.awk"
     while read -r name; do
         print_commands "$@" "$name"

@@ -1,5 +1,11 @@
 package io.etcdagent.ctl;
 
+import java.util.stream.Collectors;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import io.etcdagent.protocol.ShellWords;
+
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_FOOTER_HEADING;
@@ -94,6 +100,12 @@ public final class Main {
             Map.entry("join", "Change the members"),
             Map.entry("db", "Without an agent"));
 
+    /** The commands that {@code --help} lists. It must fit a screen of 80 by 24. */
+    private static final List<String> EVERYDAY_COMMANDS = List.of(
+            "health", "members", "keys", "get", "rolling-restart", "restart", "stop", "start", "upgrade", "backup", "restore", "recover");
+
+    private static final List<String> EVERYDAY_OPTIONS = List.of("--host", "--output");
+
     private static final int BAD_REQUEST = 400;
     private static final int FORBIDDEN = 403;
     private static final String ERROR_PREFIX = "etcd-agentctl: ";
@@ -135,9 +147,9 @@ public final class Main {
         boolean needsAllCommands = namedCommands.isEmpty() && !argumentList.contains("--version");
         EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, environment, clock);
         try {
-            return new Main(ctl)
-                    .buildCommandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
-                    .execute(arguments);
+            CommandLine root = new Main(ctl).buildCommandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands);
+            useEverydayHelp(root);
+            return root.execute(arguments);
         } finally {
             ctl.close();
         }
@@ -180,6 +192,8 @@ public final class Main {
         commands.put("db", DbCommand::commandLine);
         commands.put("wal", WalCommand::commandLine);
         commands.put("completion", CompletionCommand::new);
+        commands.put("help", HelpCommand::new);
+        commands.put("version", VersionCommand::new);
         commands.put("reboot-lock", GuardCommand::commandLine);
         return Collections.unmodifiableMap(commands);
     }
@@ -197,6 +211,46 @@ public final class Main {
         public ExitCode run(EtcdAgentCtl ctl) {
             CommandLine root = buildCommandTree(ctl);
             ctl.terminal().out().println(AutoComplete.bash(root.getCommandName(), root));
+            return ExitCode.OK;
+        }
+    }
+
+    @Command(
+            name = "help",
+            description = "Show the help of a command, or list the commands",
+            footer = {"  etcd-agentctl help --all", "  etcd-agentctl help backup list"})
+    static final class HelpCommand implements Subcommand {
+
+        @Parameters(paramLabel = "COMMAND", description = "The command, and any subcommand")
+        private List<String> names = new ArrayList<>();
+
+        @Option(names = "--all", description = "List all commands and global options")
+        private boolean all;
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) {
+            CommandLine command = buildCommandTree(ctl);
+            if (!all) {
+                useEverydayHelp(command);
+            }
+            for (String name : names) {
+                CommandLine subcommand = command.getSubcommands().get(name);
+                if (subcommand == null) {
+                    return new Main(ctl).report(new UnmatchedArgumentException(command, List.of(name)), List.of());
+                }
+                command = subcommand;
+            }
+            command.usage(command.getOut());
+            return ExitCode.OK;
+        }
+    }
+
+    @Command(name = "version", description = "Print the version of etcd-agentctl", footer = "  etcd-agentctl version")
+    static final class VersionCommand implements Subcommand {
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) {
+            ctl.terminal().print(List.of(new EtcdAgentCtl.VersionProvider().getVersion()));
             return ExitCode.OK;
         }
     }
@@ -225,7 +279,7 @@ public final class Main {
                 .setOut(new PrintWriter(ctl.terminal().out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
                 .setExecutionStrategy(this::execute)
-                .setParameterExceptionHandler((e, arguments) -> report(e));
+                .setParameterExceptionHandler((e, arguments) -> report(e, List.of(arguments)).code());
     }
 
     /** Adds the gates that can be overridden to the help of the command, if it starts an operation. */
@@ -258,12 +312,40 @@ public final class Main {
         commandLine.getCommandSpec().usageMessage().sectionKeys(order);
     }
 
+    /** Limits the top-level help to the everyday commands and options. */
+    private static void useEverydayHelp(CommandLine root) {
+        root.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, help -> formatEverydayCommands());
+        root.getHelpSectionMap().put(SECTION_KEY_OPTION_LIST, Main::formatEverydayOptions);
+    }
+
+    private static String formatEverydayCommands() {
+        StringBuilder lines = new StringBuilder("\nEveryday commands:\n");
+        for (String name : EVERYDAY_COMMANDS) {
+            // The root may have only the commands that are among the arguments.
+            Object command = Objects.requireNonNull(COMMANDS.get(name)).get();
+            CommandLine commandLine = command instanceof CommandLine group ? group : new CommandLine(command);
+            lines.append(formatCommand(name, commandLine.getCommandSpec()));
+        }
+        return lines.toString();
+    }
+
+    private static String formatEverydayOptions(Help help) {
+        List<OptionSpec> options = help.commandSpec().options().stream()
+                .filter(option -> EVERYDAY_OPTIONS.contains(option.longestName()))
+                .toList();
+        return help.optionListExcludingGroups(options) + "\nFor all commands and options: etcd-agentctl help --all\n";
+    }
+
+    private static String formatCommand(String name, CommandSpec command) {
+        return "  %-15s  %s".formatted(name, command.usageMessage().description()[0]) + "\n";
+    }
+
     private static String formatCommandOptions(Help help, Set<String> sharedOptions) {
         List<OptionSpec> options = help.commandSpec().options().stream()
                 .filter(option -> !option.hidden() && !sharedOptions.contains(option.names()[0]))
                 .toList();
         return (options.isEmpty() ? "" : "\nOptions:\n" + help.optionListExcludingGroups(options))
-                + "\nFor global options, see etcd-agentctl --help\n";
+                + "\nFor global options, see etcd-agentctl help --all\n";
     }
 
     private static String formatCommandGroups(Help help) {
@@ -273,8 +355,7 @@ public final class Main {
             if (heading != null) {
                 lines.append(heading).append(":\n");
             }
-            String summary = command.commandSpec().usageMessage().description()[0];
-            lines.append("  %-15s  ".formatted(name)).append(summary).append('\n');
+            lines.append(formatCommand(name, command.commandSpec()));
         });
         return lines.toString();
     }
@@ -327,8 +408,15 @@ public final class Main {
         }
     }
 
-    private int report(ParameterException e) {
+    private ExitCode report(ParameterException e, List<String> arguments) {
         CommandLine commandLine = e.getCommandLine();
+        int separator = arguments.indexOf("--");
+        if (commandLine.getCommand() instanceof RolloutCommands.RollingRestartCommand
+                && separator >= 0
+                && separator < arguments.size() - 1) {
+            printError(suggestRestartWithCommand(arguments, separator));
+            return ExitCode.USAGE;
+        }
         Set<String> subcommands = commandLine.getSubcommands().keySet();
         Notice notice = Notice.of(String.valueOf(e.getMessage()));
         if (e instanceof UnmatchedArgumentException unmatched) {
@@ -350,7 +438,20 @@ public final class Main {
             }
         }
         printError(withHelpStep(notice, commandLine));
-        return ExitCode.USAGE.code();
+        return ExitCode.USAGE;
+    }
+
+    /**
+     * Returns the answer to {@code rolling-restart -- COMMAND}. The hosts are a placeholder, because those of a rolling
+     * restart only say whom to ask, and not which members to restart.
+     */
+    private static Notice suggestRestartWithCommand(List<String> arguments, int separator) {
+        String dryRun = arguments.subList(0, separator).contains("--dry-run") ? " --dry-run" : "";
+        String command = arguments.stream().skip(separator + 1L).map(ShellWords::quote).collect(Collectors.joining(" "));
+        return Notice.of("rolling-restart takes no command, but restart does.")
+                .withDetail("It goes through a list of hosts, such as ssh://e1,ssh://e2,ssh://e3.")
+                .withNext(NextStep.forCaller(
+                        "Fill in the hosts", "etcd-agentctl --host HOSTS restart" + dryRun + " -- " + command));
     }
 
     /** Returns the commands that the word begins, or that one slip of the finger turns into it. picocli's guesses are too loose. */

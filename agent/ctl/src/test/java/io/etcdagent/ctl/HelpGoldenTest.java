@@ -14,6 +14,7 @@ final class HelpGoldenTest extends CtlFixture {
     void help_everyCommand_matchesGoldenFile() throws IOException {
         Transcript transcript = new Transcript("help");
         transcript.add(CtlRun.start(socket(), "--help"));
+        transcript.add(CtlRun.start(socket(), "help --all"));
         commands().keySet().forEach(name -> transcript.add(CtlRun.start(socket(), name + " --help")));
         transcript.verify(UnaryOperator.identity());
     }
@@ -23,13 +24,13 @@ final class HelpGoldenTest extends CtlFixture {
         CtlResult help = ctl("--help");
 
         assertEquals(0, assertOutContains("6 no agent", help));
-        assertTrue(help.out().lines().count() <= 55, help.out());
+        assertTrue(help.out().lines().count() < 24, help.out());
         assertTrue(help.out().lines().allMatch(line -> line.length() <= 80), help.out());
     }
 
     @Test
     void helpAndCompletion_listEveryCommand() {
-        CtlResult help = ctl("--help");
+        CtlResult help = ctl("help", "--all");
         CtlResult completion = ctl("completion");
 
         assertEquals(0, completion.exitCode());
@@ -45,6 +46,21 @@ final class HelpGoldenTest extends CtlFixture {
             assertOutContains("Usage: etcd-agentctl " + name, commandHelp);
             assertFalse(commandHelp.out().contains("--cacert"), "global options belong only in the top-level help");
         }
+    }
+
+    @Test
+    void helpAndVersion_asCommands_equalTheOptions() {
+        assertEquals(ctl("--help"), ctl("help"));
+        assertEquals(ctl("--help"), ctl("--help", "health"));
+        assertEquals(ctl("restart", "--help"), ctl("help", "restart"));
+        assertEquals(ctl("backup", "list", "--help"), ctl("help", "--all", "backup", "list"));
+        assertEquals(ctl("--version"), ctl("version"));
+    }
+
+    @Test
+    void helpAndVersion_asValues_areNotCommands() {
+        assertEquals(6, ctl("get", "version").exitCode());
+        assertEquals(6, ctl("restart", "--reason", "help").exitCode());
     }
 
     @Test

@@ -1,5 +1,7 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.OperationView;
+
 import static io.etcdagent.ctl.ResponseFixtures.event;
 import static io.etcdagent.ctl.ResponseFixtures.operation;
 import static io.etcdagent.ctl.ResponseFixtures.problem;
@@ -25,13 +27,13 @@ import org.junit.jupiter.api.Test;
 final class OperationCommandsTest extends CtlFixture {
 
     private static final Script ACCEPTED = json(202, operation(RESTART, RUNNING, Phase.QUEUE, ""));
-    private static final OperationEvent QUEUED = event(1, RESTART, RUNNING, Phase.QUEUE, "waiting for the lock");
-    private static final OperationEvent STOPPING = event(3, RESTART, RUNNING, Phase.STOP, "stopping etcd");
+    private static final OperationEvent QUEUED = event(2, RESTART, RUNNING, Phase.QUEUE, "waiting for the lock");
+    private static final OperationEvent STOPPING = event(4, RESTART, RUNNING, Phase.STOP, "stopping etcd");
     private static final OperationEvent FINISHED = event(60, RESTART, SUCCEEDED, Phase.CLEANUP, "Restarted.");
     private static final String PROGRESS = """
             Operation op-7 (restart) on etcd-1 (1f)
-               1.1s  queue         waiting for the lock
-               3.3s  stop          stopping etcd
+               2.2s  queue         waiting for the lock
+               4.4s  stop          stopping etcd
             Restarted.
             """;
 
@@ -39,9 +41,43 @@ final class OperationCommandsTest extends CtlFixture {
     void restart_repeatedMessage_isPrintedOnce() throws IOException {
         startAgent(
                 ACCEPTED,
-                lines(QUEUED, event(2, RESTART, RUNNING, Phase.QUEUE, "waiting for the lock"), STOPPING, FINISHED));
+                lines(QUEUED, event(3, RESTART, RUNNING, Phase.QUEUE, "waiting for the lock"), STOPPING, FINISHED));
 
         assertEquals(new CtlResult(0, PROGRESS, ""), ctl("restart"));
+    }
+
+    @Test
+    void restart_bookkeeping_isShownOnlyOnRequest() throws IOException {
+        Script events = lines(
+                event(1, RESTART, RUNNING, Phase.QUEUE, "accepted"),
+                QUEUED,
+                event(3, RESTART, RUNNING, Phase.RESCUE_TIMER, "arming"),
+                STOPPING,
+                event(5, RESTART, RUNNING, Phase.CLEANUP, "removing"),
+                FINISHED);
+        startAgent(ACCEPTED, events, ACCEPTED, events, json(FINISHED.operation()), events);
+
+        assertEquals(new CtlResult(0, PROGRESS, ""), ctl("restart"));
+        assertEquals(6, ctl("restart", "-o", "json").out().lines().count());
+        CtlResult full = ctl("operations", "op-7");
+        List.of("by uid 0", "accepted", "arming", "removing").forEach(text -> assertOutContains(text, full));
+    }
+
+    @Test
+    void restart_delays_areShown() throws IOException {
+        OperationView waiting = operation(RESTART, RUNNING, Phase.VERIFY, "no-alarm", ResponseFixtures.SOFT_GATE);
+        startAgent(
+                ACCEPTED,
+                lines(
+                        new OperationEvent(5, ResponseFixtures.STARTED_AT, 0, waiting, null),
+                        event(6, RESTART, RUNNING, Phase.CLEANUP, "removing"),
+                        event(7, RESTART, RUNNING, Phase.CLEANUP, "retrying"),
+                        FINISHED));
+
+        CtlResult result = ctl("restart");
+
+        assertOutContains("not ready yet: NOSPACE is active.", result);
+        assertOutContains("retrying", result);
     }
 
     @Test
@@ -130,7 +166,7 @@ final class OperationCommandsTest extends CtlFixture {
     @Test
     void everyCommand_notReadOnly_acceptsYes() {
         Pattern readOnly = Pattern.compile(
-                "health|members|gates|diagnose|lock|operations|keys|get|prefixes|watch|leases|users|roles|completion"
+                "health|members|gates|diagnose|lock|operations|keys|get|prefixes|watch|leases|users|roles|completion|help|version"
                         + "|alarms( list)?|backup( list| verify)?|rollout( status| watch| history)?|(db|wal|reboot-lock)( .*)?");
 
         commands()

@@ -60,6 +60,16 @@ final class RolloutCommandsTest extends CtlFixture {
     }
 
     @Test
+    void rollingRestart_onTerminal_omitsBookkeeping() throws IOException {
+        tty = true;
+        RolloutView arming = rollout("r-1", RolloutState.RUNNING, member(1, RUNNING, Phase.RESCUE_TIMER, "arming"));
+        startAgent(json(202, arming), lines(arming, FINISHED), json(arming));
+
+        assertOutContains("etcd-1  1f  running  1m05s\n", ctl("rolling-restart", "-y"));
+        assertOutContains("arming", ctl("rollout"));
+    }
+
+    @Test
     void rollingRestart_piped_printsLineWhenBlockingGatesChange() throws IOException {
         startAgent(
                 json(202, IN_PROGRESS),

@@ -71,7 +71,13 @@ final class UsageGoldenTest extends CtlFixture {
             "snapshot ''",
             "snapshot -",
             "db check --host db1 --file DIR/etcd.db",
-            "completion fish");
+            "completion fish",
+            "help helth",
+            "help backup lst",
+            "version 2",
+            "rolling-restart -- sync",
+            "rolling-restart --dry-run --members e1 -- sh -c 'a; b'",
+            "rolling-restart -y -- apt-get --dry-run upgrade");
 
     @Test
     void usageErrors_matchGoldenFileAndSendNoRequest() throws IOException {

@@ -154,7 +154,7 @@ public class BackupCommand implements Subcommand {
     static final class NowCommand implements Subcommand {
 
         @Mixin
-        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {

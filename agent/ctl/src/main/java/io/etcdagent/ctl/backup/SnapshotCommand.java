@@ -55,7 +55,7 @@ public final class SnapshotCommand implements ClusterCommand {
     private boolean force;
 
     @Mixin
-    final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+    final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {

@@ -117,7 +117,7 @@ public final class EtcdAgentCtl {
     }
 
     /** Reads the version from the JAR manifest. */
-    static final class VersionProvider implements IVersionProvider {
+    public static final class VersionProvider implements IVersionProvider {
 
         @Override
         public String[] getVersion() {

@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.core;
 
+import java.util.Optional;
+
 import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
@@ -26,7 +28,6 @@ import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
@@ -134,7 +135,7 @@ public final class OperationRunner {
         if (operation.state() == OperationState.RUNNING) {
             printTitle(operation);
             operation = newFollower(operation)
-                    .follow(terminal, interruptNotice(operation), new EventPrinter())
+                    .follow(terminal, interruptNotice(operation), new EventPrinter(/* brief= */ true))
                     .operation();
         } else if (ctl.isJson()) {
             // The operation finished immediately, so there are no events.
@@ -158,12 +159,37 @@ public final class OperationRunner {
             if (operation.state() == OperationState.REFUSED && !promptFollows) {
                 notice = ctl.withRetryStep(notice, operation.gates());
             }
+            if (prompting) {
+                notice = new Notice(summarizePlan(operation), notice.details(), notice.next());
+            }
             Color color = color(operation.state());
             terminal.print(
                     withAllGates
                             ? NoticeLayout.formatWithAllGates(notice, color, gates)
                             : NoticeLayout.format(notice, color, gates));
         }
+    }
+
+    /** Returns the summary of the dry run before a prompt. It does not say "dry run", because none was asked for. */
+    private static String summarizePlan(OperationView plan) {
+        if (!GateView.missingConsent(plan.gates()).isEmpty()) {
+            return "The operation can proceed only if you accept the loss.";
+        }
+        if (plan.state() == OperationState.REFUSED && !plan.gates().isEmpty()) {
+            return plan.kind().displayName() + " refused. " + plan.kind().noChangeMessage();
+        }
+        return plan.state() == OperationState.SUCCEEDED && !plan.skipped()
+                ? "The safety checks pass. Nothing was changed yet."
+                : toNotice(plan).summary();
+    }
+
+    /** Prints the requester, every step and the result of an operation. Waits for it if it is still running. */
+    public void printInFull(OperationView operation) throws AgentException, CommandException, InterruptedException {
+        printTitle(operation);
+        if (!ctl.isJson()) {
+            terminal.print("  Requested at " + operation.startedAt() + " by " + operation.requestedBy());
+        }
+        printResult(newFollower(operation).follow(new EventPrinter(/* brief= */ false)).operation());
     }
 
     /** Runs an operation without printing anything. */
@@ -181,7 +207,7 @@ public final class OperationRunner {
     /** Prints the progress of an operation that is a step of a procedure, and returns its final state. */
     public OperationView follow(OperationView operation) throws AgentException, CommandException, InterruptedException {
         printTitle(operation);
-        return newFollower(operation).follow(new EventPrinter()).operation();
+        return newFollower(operation).follow(new EventPrinter(/* brief= */ true)).operation();
     }
 
     /**
@@ -190,7 +216,7 @@ public final class OperationRunner {
      */
     public OperationView followBriefly(OperationView operation, Duration reconnectTimeout)
             throws AgentException, CommandException, InterruptedException {
-        EventPrinter printer = new EventPrinter();
+        EventPrinter printer = new EventPrinter(/* brief= */ true);
         try (ProgressLine progress = new ProgressLine(terminal)) {
             return newFollower(operation, reconnectTimeout)
                     .follow(event -> {
@@ -316,7 +342,13 @@ public final class OperationRunner {
     /** Prints events, skipping the duplicates that the agent replays after a reconnect. */
     private final class EventPrinter implements Consumer<OperationEvent> {
 
+        private final boolean brief;
         private @Nullable OperationEvent previous;
+        private String previousText = "";
+
+        EventPrinter(boolean brief) {
+            this.brief = brief;
+        }
 
         @Override
         public void accept(OperationEvent event) {
@@ -326,26 +358,33 @@ public final class OperationRunner {
             OperationView operation = event.operation();
             if (ctl.isJson()) {
                 terminal.print(ctl.toJsonLine(event));
-            } else if (operation.state() == OperationState.RUNNING
-                    && (event.output() != null || !isDuplicate(operation))) {
+            } else if (operation.state() == OperationState.RUNNING) {
                 // The final event is skipped here because it is printed separately as the result.
-                terminal.print(format(event));
+                printProgress(event);
             }
             previous = event;
         }
 
-        private boolean isDuplicate(OperationView operation) {
-            return previous != null
-                    && previous.operation().phase() == operation.phase()
-                    && previous.operation().message().equals(operation.message());
+        private void printProgress(OperationEvent event) {
+            String output = event.output();
+            if (output != null) {
+                terminal.print(format(event, output));
+                return;
+            }
+            OperationView operation = event.operation();
+            Optional<String> text = brief ? BriefProgress.describe(event, previous) : Optional.of(operation.message());
+            boolean samePhase = previous != null && previous.operation().phase() == operation.phase();
+            if (text.isPresent() && !(samePhase && text.get().equals(previousText))) {
+                terminal.print(format(event, text.get()));
+            }
+            previousText = text.orElse(operation.message());
         }
 
-        private static String format(OperationEvent event) {
+        private static String format(OperationEvent event, String text) {
             String elapsed = "%7s".formatted(formatDuration(Duration.ofMillis(event.elapsedMillis())));
             String phase = "%-12s".formatted(event.operation().phase().wireName());
             return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  "
-                    + Objects.requireNonNullElse(
-                            event.output(), event.operation().message());
+                    + text;
         }
     }
 }

@@ -41,7 +41,7 @@ public final class AcceptRollbackCommand implements ClusterCommand {
     private final RequestOptions.LossOption loss = new RequestOptions.LossOption();
 
     @Mixin
-    final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+    final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {

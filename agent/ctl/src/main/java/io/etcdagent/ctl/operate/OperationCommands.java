@@ -76,9 +76,6 @@ public final class OperationCommands {
         @Option(names = "--dry-run", description = "Check the gates without changing anything")
         private boolean dryRun;
 
-        @Mixin
-        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
-
         @Override
         OperationRequest request(OperationKind kind) throws CommandException {
             return super.request(kind).withDryRun(dryRun).withAllowOutage(allowOutage);
@@ -99,7 +96,7 @@ public final class OperationCommands {
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
-                "  etcd-agentctl restart --reason 'new certificates'",
+                "  etcd-agentctl restart --reason 'new settings'",
                 "  etcd-agentctl restart --if-required",
                 "  etcd-agentctl restart -- apt-get -y upgrade",
                 "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 restart -- sync",
@@ -107,6 +104,9 @@ public final class OperationCommands {
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
     public static final class RestartCommand extends StoppingCommand {
+
+        @Mixin
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Mixin
         private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
@@ -149,13 +149,16 @@ public final class OperationCommands {
             name = "stop",
             description = {
                 "Stop the local member for maintenance",
-                "Until you run 'start', no other member can be stopped, and 'etcd-agentctl health' shows the reason"
+                "Does not ask for confirmation. Until you run 'start', no other member can be stopped, and 'etcd-agentctl health' shows the reason"
                         + " on all nodes. If the host reboots, etcd may start automatically, but you must still run 'start' before another member can be restarted.",
                 "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
                         + " its data. Re-enable it when you are done."
             },
             footer = {"  etcd-agentctl stop --dry-run", "  etcd-agentctl stop --reason 'memory upgrade'"})
     public static final class StopCommand extends StoppingCommand {
+
+        @Mixin
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
@@ -182,7 +185,7 @@ public final class OperationCommands {
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
         @Mixin
-        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
@@ -213,6 +216,11 @@ public final class OperationCommands {
         @Option(names = "--cluster", description = "Defragment all members, one at a time")
         private boolean cluster;
 
+        @Option(
+                names = {"-y", "--yes"},
+                description = "With --cluster: do not ask for confirmation")
+        private boolean yes;
+
         @Override
         public boolean worksOnAnyMember() {
             return cluster;
@@ -233,7 +241,7 @@ public final class OperationCommands {
                     RolloutRequest.of(RolloutKind.DEFRAGMENT)
                             .withReason(reason.text())
                             .withDryRun(request.dryRun()),
-                    yes.isSet(),
+                    yes,
                     false);
         }
     }
@@ -280,7 +288,7 @@ public final class OperationCommands {
 
         @Mixin
         @SuppressWarnings("unused") // Scripts may pass --yes, but only --accept-loss is consent.
-        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup, @Nullable String cluster)
                 throws AgentException, CommandException, IOException, InterruptedException {
@@ -383,7 +391,8 @@ public final class OperationCommands {
             name = "operations",
             description = {
                 "List this node's last 50 operations, or show one",
-                "The steps of an operation include the output of its hook, for those who may read it."
+                "An ID begins with the date and time of the request, in UTC. With an ID, shows the requester and every"
+                        + " step, including the output of the hook for those who may read it."
             },
             footer = {
                 "  etcd-agentctl operations",
@@ -408,8 +417,7 @@ public final class OperationCommands {
                     : findLastFailed(ctl.agent())
                             .orElseThrow(() -> new CommandException(
                                     ExitCode.FAILED, Notice.of("None of this node's last operations has failed.")));
-            OperationRunner runner = new OperationRunner(ctl);
-            runner.printResult(runner.follow(operation));
+            new OperationRunner(ctl).printInFull(operation);
             return ExitCode.OK;
         }
 
@@ -423,16 +431,13 @@ public final class OperationCommands {
             if (view.operations().isEmpty()) {
                 return List.of("No operations have run on this node.");
             }
-            Table table = new Table("ID", "KIND", "STATE", "PHASE", "STARTED", "REQUESTED BY", "MESSAGE");
+            Table table = new Table("ID", "KIND", "STATE", "MESSAGE");
             for (OperationView operation : view.operations()) {
                 table.addRow(
                         operation.id(),
                         operation.kind().wireName(),
                         OperationRunner.color(operation.state())
                                 .apply(operation.state().wireName()),
-                        operation.phase().wireName(),
-                        operation.startedAt(),
-                        operation.requestedBy(),
                         operation.notice() == null
                                 ? operation.message()
                                 : operation.notice().summary());
@@ -451,7 +456,7 @@ public final class OperationCommands {
         private String id = "";
 
         @Mixin
-        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {

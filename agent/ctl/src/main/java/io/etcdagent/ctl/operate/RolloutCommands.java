@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.operate;
 
+import java.util.Objects;
+
 import static io.etcdagent.ctl.core.CommandException.usage;
 
 import io.etcdagent.ctl.core.ClusterCommand;
@@ -61,7 +63,7 @@ public final class RolloutCommands {
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
-                "  etcd-agentctl rolling-restart --reason 'new certificates'",
+                "  etcd-agentctl rolling-restart --reason 'new settings'",
                 "  etcd-agentctl rolling-restart --if-required --yes",
                 "  etcd-agentctl rolling-restart --hook patch-host --reason 'security updates'",
                 "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
@@ -244,7 +246,7 @@ public final class RolloutCommands {
         private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
         @Mixin
-        final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
@@ -333,8 +335,17 @@ public final class RolloutCommands {
     private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request, boolean prompting)
             throws AgentException, CommandException {
         RolloutView plan = submit(ctl, request);
+        boolean passed = plan.gates().stream().allMatch(GateView::passed);
+        if (prompting && !ctl.isJson()) {
+            // The agent's summary speaks of a dry run, which the operator has not asked for.
+            String summary = passed
+                    ? "The safety checks pass. The plan is:"
+                    : plan.kind().displayName() + " refused. Nothing was started.";
+            Notice notice = Objects.requireNonNullElse(plan.notice(), Notice.of(summary));
+            plan = plan.toBuilder().notice(new Notice(summary, notice.details(), notice.next())).build();
+        }
         ctl.print(plan, view -> RolloutFormatter.format(view, ctl.now(), !prompting, ctl.steps()));
-        return plan.gates().stream().allMatch(GateView::passed) ? ExitCode.OK : ExitCode.REFUSED;
+        return passed ? ExitCode.OK : ExitCode.REFUSED;
     }
 
     private static RolloutView submit(EtcdAgentCtl ctl, RolloutRequest request)

@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.operate;
 
+import io.etcdagent.ctl.core.BriefProgress;
+
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
@@ -51,7 +53,7 @@ public final class RolloutFormatter {
             lines.add("  " + formatRequest(rollout));
         }
         lines.addAll(formatUpgrade(rollout));
-        lines.addAll(formatMembers(rollout, now));
+        lines.addAll(formatMembers(rollout, now, /* brief= */ false));
         List<String> gates = withPassedGates
                 ? NoticeLayout.formatAllGates(rollout.gates())
                 : NoticeLayout.formatFailedGates(rollout.gates());
@@ -109,7 +111,7 @@ public final class RolloutFormatter {
     static List<String> formatFrame(RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(formatTitle(rollout)) : formatSummary(rollout));
         lines.addAll(formatUpgrade(rollout));
-        lines.addAll(formatMembers(rollout, now));
+        lines.addAll(formatMembers(rollout, now, /* brief= */ true));
         return lines;
     }
 
@@ -285,20 +287,27 @@ public final class RolloutFormatter {
         return OperationRequest.REBOOT.equals(hook) ? " --reboot" : " --reboot --if-required";
     }
 
-    private static List<String> formatMembers(RolloutView rollout, Instant now) {
+    private static List<String> formatMembers(RolloutView rollout, Instant now, boolean brief) {
         Table table = new Table();
         for (RolloutMemberView member : rollout.members()) {
             Phase phase = member.phase();
-            String status = phase != null && member.state() == RolloutMemberState.RUNNING
-                    ? phase.wireName()
-                    : member.state().wireName();
+            String status = member.state().wireName();
+            String detail = formatDetail(rollout, member);
+            if (phase != null && member.state() == RolloutMemberState.RUNNING) {
+                if (brief && BriefProgress.isBookkeeping(phase)) {
+                    detail = "";
+                } else {
+                    status = phase.wireName();
+                    detail = brief ? BriefProgress.describe(phase, detail, member.gates()) : detail;
+                }
+            }
             table.addRow(
                     formatSymbol(member.state()),
                     member.name(),
                     member.id(),
                     color(member.state()).apply(status),
                     formatElapsed(member, now),
-                    (formatDetail(rollout, member) + formatPointOfNoReturn(rollout, member)).strip());
+                    (detail + formatPointOfNoReturn(rollout, member)).strip());
         }
         return NoticeLayout.indent(table.lines());
     }
