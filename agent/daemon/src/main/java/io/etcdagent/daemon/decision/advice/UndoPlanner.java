@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -56,6 +57,7 @@ final class UndoPlanner {
                 .localChange()
                 .map(change -> new UndoPlanner(state, gates, change))
                 .filter(UndoPlanner::couldBeCause)
+                .filter(planner -> !planner.mayBeRepair())
                 .filter(UndoPlanner::canUndo)
                 .map(planner -> planner.undoOr(otherwise));
     }
@@ -91,8 +93,23 @@ final class UndoPlanner {
         };
     }
 
-    /** Returns false if the undoing would put back a manifest that has not passed the preflight. */
+    /** Returns whether the change followed the trouble, and neither etcd's error nor the state of the data points to it. */
+    private boolean mayBeRepair() {
+        return change.detail() == Suspicion.POSSIBLE_REPAIR
+                && change.action() != RepairAction.START
+                && !change.clues().items().stream().allMatch(this::isInError)
+                && !movesData();
+    }
+
+    private boolean isInError(ConfigItem item) {
+        return state.settingsInError().contains(item.namingSetting().orElse(item));
+    }
+
+    /** Returns false if the undoing would put back a setup or a manifest that does not pass the preflight. */
     private boolean canUndo() {
+        if (change.detail() == Suspicion.IRREVERSIBLE) {
+            return false;
+        }
         return change.action() == RepairAction.START
                 || changedPod().map(NextStart.Pod::restorable).orElse(true);
     }
@@ -171,9 +188,13 @@ final class UndoPlanner {
                             : Step.manual(
                                     "Undo that change once the other members are healthy, because the kubelet then restarts etcd"));
         }
+        // Other changes beside a late move of the data may be repairs.
+        String purpose = change.detail() == Suspicion.POSSIBLE_REPAIR && movesData() && items.size() > 1
+                ? "Undo the change of the data's location"
+                : "Undo that change";
         Step undo = items.contains(ConfigItem.UNIT)
-                ? Step.here("Undo that change, and reload the unit", PendingRestart.RELOAD_UNITS)
-                : Step.manual("Undo that change" + (apply.isEmpty() ? "; etcd needs no restart" : ""));
+                ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
+                : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));
         return Plan.of(RepairAction.FIX_MANUALLY, undo)
                 .or(apply.map(Step::optional).stream().toList());
     }

@@ -1,12 +1,10 @@
 package io.etcdagent.daemon.decision.preflight;
 
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.decision.preflight.MemberSetup.Change;
-import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
-import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -15,28 +13,22 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.RepairAction;
-import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
-import java.util.function.Function;
-import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the last {@link MemberSetup} with which the local member worked, and tells what has changed since while the
- * member is unwell. Not thread-safe, and blocks on files.
+ * Tells how the setup of an unwell member differs from the {@link LastGoodSetup}. Not thread-safe, and blocks on files.
  *
- * <p>Only a change that came before the trouble is a suspect. A later one is an attempt to repair it. During
- * maintenance, the operator is still editing, so the only suspect is a new location of the data: it makes intact data look lost.
- * The same holds if the last good setup would no longer pass the preflight, because a suspect is advised to be undone.
+ * <p>A change is reported whenever it was made, and {@link Suspicion} tells the planner what speaks against
+ * undoing it. During maintenance, the operator is still editing, so only a new location of the data is reported: it makes
+ * intact data look lost.
  */
 public final class ChangeTracker {
 
@@ -50,7 +42,7 @@ public final class ChangeTracker {
 
     private static final Duration UNWELL_INTERVAL = Duration.ofSeconds(20);
 
-    /** How long trouble must last before later changes count as repairs. A stop for an edit takes less. */
+    /** How long trouble must last before a later change may be a repair. A stop for an edit takes less. */
     static final Duration ONSET = Duration.ofSeconds(10);
 
     /** How many changes are described. More would not fit on a screen. */
@@ -58,42 +50,51 @@ public final class ChangeTracker {
 
     private static final String PEER_URLS = "initial-advertise-peer-urls";
 
+    /** The state of the member. A reading is outdated when it changes. */
+    private record Situation(boolean unwell, boolean lasting, boolean inMaintenance, Optional<String> invocation) {}
+
+    /**
+     * The result of reading the setup.
+     *
+     * @param candidate the setup of a working member that is on probation until the expiry
+     * @param finding the changes of an unwell member
+     */
+    private record Reading(
+            Situation situation, Deadline expiry, Optional<MemberSetup> candidate, Optional<Finding> finding) {}
+
+    /**
+     * A period in which the member is unwell, and not merely stopped.
+     *
+     * @param suspicion that of all changes in this period; empty until the first change or the onset, whichever is first
+     */
+    private record Trouble(Deadline onset, Optional<Suspicion> suspicion) {
+        Trouble afterReading(boolean changed) {
+            if (suspicion.isPresent() || (!changed && !onset.isExpired())) {
+                return this;
+            }
+            return new Trouble(onset, Optional.of(changed ? Suspicion.SUSPECT : Suspicion.POSSIBLE_REPAIR));
+        }
+    }
+
     private final HostPreflight.NextStartReader reader;
     private final PendingRestartCheck pendingRestart;
-    private final StateFile<MemberSetup> file;
+    private final LastGoodSetup lastGood;
     private final Time time;
 
-    private Optional<MemberSetup> good;
-    private Optional<MemberSetup> candidate = Optional.empty();
-    private Optional<Finding> finding = Optional.empty();
-
-    /** When the trouble begins to count as lasting. Empty while the member is well or merely stopped. */
-    private Optional<Deadline> onset = Optional.empty();
-
-    /** The changes at the onset of the trouble; empty until then. */
-    private Optional<Set<ConfigItem>> suspects = Optional.empty();
-
-    /** What was last reported in the current trouble. */
-    private List<Change> reported = List.of();
-
-    private List<Object> circumstances = List.of();
-    private Deadline nextReading;
+    private Optional<Trouble> trouble = Optional.empty();
+    private Optional<Reading> lastReading = Optional.empty();
 
     /** Loads the last good setup from the state directory. */
     public ChangeTracker(
             HostPreflight.NextStartReader reader, PendingRestartCheck pendingRestart, Path stateDirectory, Time time) {
         this.reader = reader;
         this.pendingRestart = pendingRestart;
-        this.file = MemberSetup.lastGoodFile(stateDirectory);
+        this.lastGood = new LastGoodSetup(pendingRestart, stateDirectory);
         this.time = time;
-        // 0.3.0 also saved a setup with force-new-cluster.
-        this.good = file.read(Function.identity())
-                .filter(saved -> !forcesNewCluster(saved.recall(ForceNewClusterCheck.SETTING)));
-        this.nextReading = time.after(Duration.ZERO);
     }
 
     /**
-     * Returns a {@link Symptom#CHANGED} finding if the member is unwell and has a suspect change.
+     * Returns a {@link Symptom#CHANGED} finding if the member is unwell and its setup has changed.
      *
      * @param view with the findings of all agents
      * @param inMaintenance whether an operator has had the agent stop the member
@@ -104,97 +105,101 @@ public final class ChangeTracker {
         boolean stopped = inMaintenance
                 || unit.activeState() == ActiveState.INACTIVE
                 || unit.activeState() == ActiveState.DEACTIVATING;
-        if (!unwell) {
-            onset = Optional.empty();
-            suspects = Optional.empty();
-            reported = List.of();
-        } else if (onset.isEmpty() || (stopped && suspects.isEmpty())) {
-            onset = stopped ? Optional.empty() : Optional.of(time.after(ONSET));
+        if (!unwell || (stopped && trouble.flatMap(Trouble::suspicion).isEmpty())) {
+            trouble = Optional.empty();
+        } else if (trouble.isEmpty()) {
+            trouble = Optional.of(new Trouble(time.after(ONSET), Optional.empty()));
         }
-        boolean lasting = onset.filter(Deadline::isExpired).isPresent();
-        List<Object> current =
-                List.of(unwell, lasting, inMaintenance, unit.isInRestartLoop() ? "" : unit.invocationId());
-        boolean moved = !current.equals(circumstances);
-        circumstances = current;
-        if (moved) {
-            candidate = Optional.empty();
+        Situation situation = new Situation(
+                unwell,
+                trouble.isPresent() && trouble.get().onset().isExpired(),
+                inMaintenance,
+                unit.isInRestartLoop() ? Optional.empty() : unit.invocationId());
+        Optional<Reading> valid = lastReading.filter(last -> last.situation().equals(situation));
+        if (valid.isEmpty() || valid.get().expiry().isExpired() || (unwell && onDemand)) {
+            lastReading = Optional.of(read(situation, valid.flatMap(Reading::candidate), view, unit));
         }
-        if (moved || nextReading.isExpired() || (unwell && onDemand)) {
-            nextReading = time.after(unwell ? UNWELL_INTERVAL : WELL_INTERVAL);
-            finding = Optional.empty();
-            try {
-                read(view, unit, unwell, lasting);
-            } catch (UnitException e) {
-                log.debug("Cannot read what etcd runs with: {}", e.getMessage());
-            }
-        }
-        return finding.filter(
-                change -> !inMaintenance || change.clues().items().stream().anyMatch(ConfigItem::locatesData));
+        return lastReading
+                .flatMap(Reading::finding)
+                .filter(change -> !inMaintenance || change.clues().items().stream().anyMatch(ConfigItem::locatesData));
     }
 
-    private void read(ClusterView view, UnitState unit, boolean unwell, boolean lasting) throws UnitException {
-        if (unwell && (good.isEmpty() || view.localMember().isEmpty())) {
-            return;
+    private Reading read(Situation situation, Optional<MemberSetup> proven, ClusterView view, UnitState unit) {
+        if (situation.unwell()) {
+            Optional<Finding> finding = lastGood.get().isEmpty() || view.localMember().isEmpty()
+                    ? Optional.empty()
+                    : readNextStart().flatMap(nextStart -> compare(nextStart, view, unit));
+            trouble = trouble.map(period -> period.afterReading(finding.isPresent()));
+            return new Reading(situation, time.after(UNWELL_INTERVAL), Optional.empty(), finding);
         }
-        NextStart nextStart = reader.read();
-        if (!nextStart.unreadableFiles().isEmpty()) {
-            // What cannot be read would seem to have been removed.
-            return;
+        Optional<MemberSetup> candidate =
+                readNextStart().flatMap(nextStart -> lastGood.offer(readSetup(nextStart, view), proven, nextStart, unit));
+        return new Reading(
+                situation, time.after(candidate.isPresent() ? PROBATION : WELL_INTERVAL), candidate, Optional.empty());
+    }
+
+    /** Returns empty unless all files are readable. What cannot be read would seem to have been removed. */
+    private Optional<NextStart> readNextStart() {
+        try {
+            return Optional.of(reader.read()).filter(nextStart -> nextStart.unreadableFiles().isEmpty());
+        } catch (UnitException e) {
+            log.debug("Cannot read what etcd runs with: {}", e.getMessage());
+            return Optional.empty();
         }
-        String salt =
-                good.map(MemberSetup::salt).orElseGet(() -> time.randomUuid().toString());
-        MemberSetup setup = MemberSetup.read(
+    }
+
+    /** Returns the setup of the running etcd, or else of its next start. */
+    private MemberSetup readSetup(NextStart nextStart, ClusterView view) {
+        return MemberSetup.read(
                 nextStart,
                 nextStart
                         .runningSettings()
                         .filter(running -> nextStart.command().isEtcd())
                         .orElse(nextStart.settings()),
                 view.localId().flatMap(view::status).map(MemberStatus::version).orElse(""),
-                salt);
-        if (!unwell) {
-            if (isUntriedManifest(nextStart) || mayForceNewCluster(nextStart)) {
-                return;
+                lastGood.get().map(MemberSetup::salt).orElseGet(() -> time.randomUuid().toString()));
+    }
+
+    /** Returns the changes. The finding has the action START if one was undone, but etcd still runs with it. */
+    private Optional<Finding> compare(NextStart nextStart, ClusterView view, UnitState unit) {
+        MemberSetup good = lastGood.get().orElseThrow();
+        MemberSetup setup = readSetup(nextStart, view);
+        List<Change> changes = new ArrayList<>(good.findChanges(setup));
+        if (unit.mainPid() != 0 && pendingRestart.check(Optional.of(unit)).isPending()) {
+            // The unit, the binary and the other variables are known only from their files, which this etcd predates.
+            // The last reading tells which of their changes it runs with.
+            Optional<Finding> last = lastReading.flatMap(Reading::finding);
+            if (changes.isEmpty()) {
+                return last.map(finding -> finding.withAction(RepairAction.START));
             }
-            consider(setup, nextStart, unit);
-            return;
+            List<ConfigItem> applied = last.map(finding -> finding.clues().items()).orElse(List.of());
+            changes.removeIf(change -> !change.item().isOfEtcd() && !applied.contains(change.item()));
         }
-        List<Change> changes = new ArrayList<>(good.orElseThrow().findChanges(setup));
-        // The unit, the binary and the other variables are known only from their files, which a running etcd may
-        // predate.
-        boolean pending =
-                unit.mainPid() != 0 && pendingRestart.check(Optional.of(unit)).isPending();
-        changes.removeIf(change -> pending && !change.item().isOfEtcd());
-        if (lasting && suspects.isEmpty()) {
-            suspects = Optional.of(changes.stream().map(Change::item).collect(Collectors.toSet()));
+        if (changes.isEmpty()) {
+            return Optional.empty();
         }
-        suspects.ifPresent(items -> changes.removeIf(change -> !items.contains(change.item())));
-        if (!changes.isEmpty() && !canGoBack(setup, nextStart, view)) {
-            changes.removeIf(change -> !change.item().locatesData());
+        Suspicion suspicion = trouble.flatMap(Trouble::suspicion).orElse(Suspicion.SUSPECT);
+        if (!canGoBack(good, setup, nextStart, view)) {
+            // A move of the data can be undone by itself, and must be before that data is given up as lost.
+            if (items(changes).stream().anyMatch(ConfigItem::locatesData)) {
+                changes.removeIf(change -> !change.item().locatesData());
+            } else {
+                suspicion = Suspicion.IRREVERSIBLE;
+            }
         }
-        if (!changes.isEmpty()) {
-            List<ConfigItem> remaining =
-                    good.orElseThrow().findChanges(MemberSetup.read(nextStart, nextStart.settings(), "", salt)).stream()
-                            .map(Change::item)
-                            .toList();
-            boolean reverted =
-                    !remaining.containsAll(changes.stream().map(Change::item).toList());
-            finding = Optional.of(toFinding(view.localId().orElseThrow(), changes, reverted));
-            reported = changes;
-        } else if (!reported.isEmpty()
-                && pending
-                && good.orElseThrow().findChanges(setup).isEmpty()) {
-            finding = Optional.of(toFinding(view.localId().orElseThrow(), reported, true));
-        }
+        MemberSetup next = MemberSetup.read(nextStart, nextStart.settings(), "", good.salt());
+        boolean undone = !items(good.findChanges(next)).containsAll(items(changes));
+        return Optional.of(Finding.of(Symptom.CHANGED, view.localId().orElseThrow(), suspicion)
+                .withAction(undone ? RepairAction.START : RepairAction.NONE)
+                .withClues(new Finding.Clues(items(changes), describe(changes), Optional.empty())));
     }
 
     /**
      * Returns whether the last good setup would still pass the preflight. etcd has accepted it before, so only what can
      * have moved on is checked: the cluster version, the member list, and the TLS files.
      */
-    private boolean canGoBack(MemberSetup current, NextStart nextStart, ClusterView view) {
-        MemberSetup former = good.orElseThrow();
-        List<ConfigItem> changed =
-                former.findChanges(current).stream().map(Change::item).toList();
+    private boolean canGoBack(MemberSetup former, MemberSetup current, NextStart nextStart, ClusterView view) {
+        List<ConfigItem> changed = items(former.findChanges(current));
         if ((changed.contains(ConfigItem.BINARY) || changed.contains(ConfigItem.IMAGE))
                 && !HostPreflight.isKnownToFitCluster(former.etcdVersion(), nextStart, view)) {
             return false;
@@ -208,74 +213,16 @@ public final class ChangeTracker {
         return !former.hasObsoleteFile(current, time.now());
     }
 
-    /**
-     * Returns whether the running etcd or its next start has force-new-cluster. However well it works, it is for one
-     * start.
-     */
-    private static boolean mayForceNewCluster(NextStart nextStart) {
-        return nextStart
-                        .runningSettings()
-                        .filter(ChangeTracker::forcesNewCluster)
-                        .isPresent()
-                || !ForceNewClusterCheck.check(nextStart).isEmpty();
+    private static List<ConfigItem> items(List<Change> changes) {
+        return changes.stream().map(Change::item).distinct().toList();
     }
 
-    private static boolean forcesNewCluster(EtcdSettings settings) {
-        return settings.isEnabled(ForceNewClusterCheck.SETTING);
-    }
-
-    /** Saves a working setup as the last good one after its probation. The first needs none: it replaces nothing. */
-    private void consider(MemberSetup current, NextStart nextStart, UnitState unit) {
-        MemberSetup saved = good.orElse(null);
-        // A change that awaits a restart has not been tried.
-        MemberSetup tried = saved != null
-                        && !saved.equals(current)
-                        && pendingRestart.check(Optional.of(unit)).isPending()
-                ? saved.withReloadedFilesOf(current)
-                : current;
-        if (tried.equals(saved)) {
-            candidate = Optional.empty();
-        } else if (saved == null || candidate.equals(Optional.of(tried))) {
-            if (tried.equals(current)) {
-                nextStart.sources().pod().ifPresent(ChangeTracker::saveManifest);
-            }
-            good = Optional.of(tried);
-            file.write(tried, "After a restart, the agent may not know what has changed.");
-        } else {
-            candidate = Optional.of(tried);
-            nextReading = time.after(PROBATION);
-        }
-    }
-
-    /** Returns whether the kubelet cannot run the manifest or may have passed it over, even if the member works. */
-    private static boolean isUntriedManifest(NextStart nextStart) {
-        return nextStart.sources().pod().isPresent()
-                && (!nextStart.errors().isEmpty()
-                        || !nextStart.sources().pod().get().copies().isEmpty()
-                        || nextStart
-                                .runningSettings()
-                                .filter(running -> !running.findChanges(nextStart.settings())
-                                        .isEmpty())
-                                .isPresent());
-    }
-
-    private static void saveManifest(NextStart.Pod pod) {
-        try {
-            new AtomicFile(pod.lastGood()).write(pod.text());
-        } catch (IOException e) {
-            log.warn("Cannot save a copy of {}: {}", pod.manifest(), e.toString());
-        }
-    }
-
-    private static Finding toFinding(MemberId member, List<Change> changes, boolean reverted) {
+    private static List<String> describe(List<Change> changes) {
         List<String> all = changes.stream().map(Change::description).distinct().toList();
         List<String> details = new ArrayList<>(all.subList(0, Math.min(all.size(), MAX_DETAILS)));
         if (all.size() > MAX_DETAILS) {
             details.add("There are " + (all.size() - MAX_DETAILS) + " more changes.");
         }
-        return Finding.of(Symptom.CHANGED, member)
-                .withAction(reverted ? RepairAction.START : RepairAction.NONE)
-                .withClues(new Finding.Clues(
-                        changes.stream().map(Change::item).distinct().toList(), details, Optional.empty()));
+        return details;
     }
 }

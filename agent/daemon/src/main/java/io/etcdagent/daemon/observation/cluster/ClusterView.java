@@ -357,7 +357,7 @@ public record ClusterView(
                         });
     }
 
-    /** Returns what has changed on this host before its member became unwell. */
+    /** Returns what has changed on this host since its member last worked. */
     public Optional<Finding> localChange() {
         return findings.stream()
                 .filter(finding -> finding.symptom() == Symptom.CHANGED && !finding.isReported())

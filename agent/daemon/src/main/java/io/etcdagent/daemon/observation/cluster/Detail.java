@@ -17,6 +17,16 @@ public sealed interface Detail {
     /** Why a member is down. */
     record Cause(DiagnosisId id) implements Detail {}
 
+    /** How the changes since a member last worked relate to its trouble. Known only on its own host. */
+    enum Suspicion implements Detail {
+        /** The trouble began with a change, so the former setup is likely to work. */
+        SUSPECT,
+        /** The member had already failed with the former setup. The change is a repair, or a second mistake. */
+        POSSIBLE_REPAIR,
+        /** The former setup would no longer pass the preflight. */
+        IRREVERSIBLE
+    }
+
     /** The port of a failed connection, which is a peer port unless it is known to be a client port. */
     record Port(long number, boolean client) implements Detail {}
 

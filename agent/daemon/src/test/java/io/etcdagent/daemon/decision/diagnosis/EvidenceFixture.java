@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalData;
@@ -267,7 +268,11 @@ public final class EvidenceFixture {
     }
 
     EvidenceFixture changed(ConfigItem item) {
-        cluster.finding(Finding.of(Symptom.CHANGED, ClusterFixture.id(1)).withClues(Finding.Clues.of(List.of(item))));
+        return changed(Suspicion.SUSPECT, List.of(item));
+    }
+
+    EvidenceFixture changed(Suspicion suspicion, List<ConfigItem> items) {
+        cluster.finding(Finding.of(Symptom.CHANGED, ClusterFixture.id(1), suspicion).withClues(Finding.Clues.of(items)));
         return this;
     }
 

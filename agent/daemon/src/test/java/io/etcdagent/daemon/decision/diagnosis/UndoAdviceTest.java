@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
+import java.util.stream.Stream;
+
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
@@ -28,5 +32,34 @@ final class UndoAdviceTest {
                 .steps();
 
         assertEquals(undone, steps.get(0).purpose().startsWith("Undo"), steps::toString);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "SUSPECT, unit:, true",
+        "POSSIBLE_REPAIR, binary:, false",
+        "POSSIBLE_REPAIR, unit:, false",
+        "POSSIBLE_REPAIR, file:ETCD_DATA_DIR, true",
+        "POSSIBLE_REPAIR, file:ETCD_DATA_DIR unit:, false",
+        "IRREVERSIBLE, file:ETCD_DATA_DIR, false"
+    })
+    void plan_possibleRepair_isUndoneOnlyIfErrorConcernsIt(Suspicion suspicion, String items, boolean undone) {
+        List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
+                .withLog("2026-11-27 01:00:00.000000 C | etcdmain: open /var/lib/etcd/member/snap/db: permission denied")
+                .changed(suspicion, Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
+                .steps();
+
+        assertEquals(undone, steps.toString().contains("Undo"), steps::toString);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ETCD_DATA_DIR, Undo that change", "ETCD_DATA_DIR ETCD_MAX_WALS, Undo the change of the data's location"})
+    void plan_dataDirectoryChangedDuringTrouble_isUndoneBeforeRecovery(String items, String expected) {
+        List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
+                .disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY))
+                .changed(Suspicion.POSSIBLE_REPAIR, Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
+                .steps();
+
+        assertEquals(expected, steps.get(0).purpose());
     }
 }

@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.preflight;
 
+import io.etcdagent.daemon.observation.cluster.Detail;
+import io.etcdagent.daemon.observation.cluster.Finding;
+
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
@@ -101,8 +105,22 @@ final class ChangeTrackerTest {
                 unreadableFiles);
     }
 
+    private Optional<Finding> find(ClusterView view, ActiveState state) {
+        return tracker.check(view, ClusterFixture.unit(state, Optional.of("run" + starts)), inMaintenance, true);
+    }
+
+    private Detail suspicion(ClusterView view) {
+        return find(view, ActiveState.FAILED).orElseThrow().detail();
+    }
+
+    private void stayDown(ActiveState state) {
+        check(DOWN, state);
+        nanos.addAndGet(ChangeTracker.ONSET.multipliedBy(2).toNanos());
+        check(DOWN, state);
+    }
+
     private List<String> check(ClusterView view, ActiveState state) {
-        return tracker.check(view, ClusterFixture.unit(state, Optional.of("run" + starts)), inMaintenance, true)
+        return find(view, state)
                 .map(finding -> finding.clues().details())
                 .orElse(List.of());
     }
@@ -243,8 +261,9 @@ final class ChangeTrackerTest {
         assertEquals(
                 2,
                 check(cluster.version(2, "3.9.0").cluster(), ActiveState.FAILED).size());
-        assertEquals(List.of(), check(cluster.version(3, "3.9.0").cluster(), ActiveState.FAILED));
-        assertEquals(List.of(), check(cluster.unreachable(2).unreachable(3).cluster(), ActiveState.FAILED));
+        assertEquals(Suspicion.SUSPECT, suspicion(cluster.cluster()));
+        assertEquals(Suspicion.IRREVERSIBLE, suspicion(cluster.version(3, "3.9.0").cluster()));
+        assertEquals(Suspicion.IRREVERSIBLE, suspicion(cluster.unreachable(2).unreachable(3).cluster()));
     }
 
     @Test
@@ -257,9 +276,9 @@ final class ChangeTrackerTest {
         restartAgent();
         assertEquals(1, check(DOWN, ActiveState.FAILED).size());
 
+        assertEquals(Suspicion.SUSPECT, suspicion(DOWN));
         nanos.addAndGet(Duration.ofDays(50_000).toNanos());
-
-        assertEquals(List.of(), check(DOWN, ActiveState.FAILED));
+        assertEquals(Suspicion.IRREVERSIBLE, suspicion(DOWN));
     }
 
     @Test
@@ -267,19 +286,23 @@ final class ChangeTrackerTest {
         restartWith("ETCD_CERT_FILE", directory.resolve("new.pem").toString());
         assertEquals(1, check(DOWN, ActiveState.FAILED).size());
 
+        assertEquals(Suspicion.SUSPECT, suspicion(DOWN));
         Files.delete(certificate);
+        assertEquals(Suspicion.IRREVERSIBLE, suspicion(DOWN));
 
-        assertEquals(List.of(), check(DOWN, ActiveState.FAILED));
+        restartWith("ETCD_DATA_DIR", "new");
+        assertEquals(Suspicion.SUSPECT, suspicion(DOWN));
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
     }
 
     @ParameterizedTest
-    @CsvSource({"true, 1", "false, 0"})
-    void check_otherPeerUrl_isSuspectOnlyIfFormerOneIsListed(boolean formerIsListed, int expectedChanges) {
+    @CsvSource({"true, SUSPECT", "false, IRREVERSIBLE"})
+    void check_otherPeerUrl_isSuspectOnlyIfFormerOneIsListed(boolean formerIsListed, Suspicion expected) {
         String listed = ClusterFixture.peerUrl(1).toString();
         workWith("ETCD_INITIAL_ADVERTISE_PEER_URLS", formerIsListed ? listed : "http://192.0.2.1:1");
         restartWith("ETCD_INITIAL_ADVERTISE_PEER_URLS", formerIsListed ? "http://192.0.2.1:1" : listed);
 
-        assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+        assertEquals(expected, suspicion(DOWN));
     }
 
     @Test
@@ -337,13 +360,28 @@ final class ChangeTrackerTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"FAILED, 0", "INACTIVE, 1"})
-    void check_changeWhileDown_isRepairUnlessMemberWasStopped(ActiveState state, int expectedChanges) {
-        check(DOWN, state);
-        nanos.addAndGet(ChangeTracker.ONSET.multipliedBy(2).toNanos());
-        check(DOWN, state);
+    @CsvSource({"FAILED, POSSIBLE_REPAIR", "ACTIVE, POSSIBLE_REPAIR", "INACTIVE, SUSPECT"})
+    void check_changeWhileDown_mayBeRepairUnlessMemberWasStopped(ActiveState state, Suspicion expected) {
+        stayDown(state);
+        check(DOWN, ActiveState.INACTIVE);
         restartWith("ETCD_NAME", "m9");
+        assertEquals(expected, suspicion(DOWN));
+
+        check(WELL, ActiveState.ACTIVE);
+        assertEquals(Suspicion.SUSPECT, suspicion(DOWN));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"m1, ETCD_DATA_DIR, 1", "m9, ETCD_DATA_DIR, 2", "m1, HTTPS_PROXY, 1"})
+    void check_secondMistake_isSuspectWhetherOrNotFirstWasUndone(String name, String second, int expectedChanges) {
+        restartWith("ETCD_NAME", "m9");
+        stayDown(ActiveState.FAILED);
+        restartWith("ETCD_NAME", name);
+        stayDown(ActiveState.FAILED);
+
+        restartWith(second, "new");
 
         assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
+        assertEquals(Suspicion.SUSPECT, suspicion(DOWN));
     }
 }
