@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.advice;
 
+import java.time.Duration;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -26,6 +29,9 @@ import java.util.stream.Collectors;
 
 /** Plans for a cluster that has no quorum, or that this host cannot find. */
 final class QuorumRows extends Rows {
+    /** How long reads must have failed before neither a slow start nor an overload is the likely cause. */
+    private static final Duration LONG_OUTAGE = Duration.ofMinutes(5);
+
 
     QuorumRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -67,7 +73,7 @@ final class QuorumRows extends Rows {
                             : askHosts("To check the remaining data", otherVoters()))
                     .or(rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
-            plan = readLog();
+            plan = reviveSoleVoter();
         } else {
             plan = reconnect(silent)
                     .or(
@@ -81,6 +87,35 @@ final class QuorumRows extends Rows {
                         .on(Place.EVERY_HOST)
                         .optional())
                 : plan;
+    }
+
+    /**
+     * Plans for the only known voter, which does not serve. Its data may list a voter that the cached member list lacks,
+     * after a promotion or a rollback, and etcd then waits for that voter forever.
+     */
+    private Plan reviveSoleVoter() {
+        if (state.process() != ProcessState.RUNNING || !isLongOutage()) {
+            return readLog();
+        }
+        return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To see what etcd is waiting for", Control.LOG))
+                .or(rebuild("Only if it waits for a member that is permanently lost"));
+    }
+
+    private boolean isLongOutage() {
+        return target.quorum() != Quorum.UNKNOWN && target.outage().compareTo(LONG_OUTAGE) >= 0;
+    }
+
+    /**
+     * Returns whether the running members may serve clients although this agent's reads fail. A leader is a sign of that,
+     * unless only a minority follows it after a long outage: members with conflicting logs elect one, but commit nothing.
+     */
+    private boolean mayBeServing() {
+        List<MemberObservation> ready =
+                target.observations().stream().filter(MemberObservation::isReady).toList();
+        return !ready.isEmpty()
+                && (!isLongOutage()
+                        || ready.size() >= quorumSize()
+                        || ready.stream().anyMatch(member -> member.readFailure().isEmpty()));
     }
 
     /**
@@ -170,7 +205,7 @@ final class QuorumRows extends Rows {
 
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
             // The voters that stand in the way are stopped only if none of them can be serving clients.
-            if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
+            if (mayBeServing()) {
                 return List.of();
             }
             List<Member> running = target.members().orElseThrow().voters().stream()

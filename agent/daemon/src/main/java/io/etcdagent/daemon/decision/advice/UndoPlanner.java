@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.advice;
 
+import java.util.ArrayList;
+
+import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
@@ -31,7 +34,7 @@ import java.util.stream.Stream;
 
 /**
  * Puts the undoing of a change on this host ahead of a plan. A change is only a suspect, so it gives way to whatever is
- * proven and cannot be its effect. Performs no I/O.
+ * proven and cannot be its effect, and it hides neither a start nor a last resort. Performs no I/O.
  */
 final class UndoPlanner {
 
@@ -140,7 +143,13 @@ final class UndoPlanner {
                     RepairAction.FIX_MANUALLY,
                     apply.get().afterSentence("The change was undone, but etcd still runs with it."));
         }
-        Plan plan = undo(apply);
+        // A start that is advised after a manual fix is safe with or without the undoing, so it stays unconditional.
+        Optional<Step> start = otherwise.steps().stream()
+                .filter(step -> otherwise.action() == RepairAction.START && step.condition() == null)
+                .filter(step -> retryRemedy().isPresent())
+                .map(step -> otherwise.steps().size() == 1 ? step.withPurpose("Then") : step.afterClause("Then"))
+                .findFirst();
+        Plan plan = undo(start.or(() -> apply.map(Step::optional)));
         if (movesData()) {
             return plan.or(Step.manual("If the data was meant to move, move it there while etcd is stopped")
                             .optional())
@@ -150,15 +159,34 @@ final class UndoPlanner {
                                             .asDryRun()
                                             .withPurpose("To copy it from the other members instead")
                                             .optional())
-                                    : List.of());
+                                    : lastResort(otherwise));
         }
-        return plan.or(alternativeFix(otherwise));
+        return plan.or(alternativeFix(otherwise)).or(lastResort(otherwise));
+    }
+
+    /** Returns the steps that replace the member or rebuild the cluster. Each keeps the condition that guards it. */
+    private List<Step> lastResort(Plan otherwise) {
+        List<Step> steps = new ArrayList<>(otherwise.steps());
+        steps.removeIf(step -> !isLastResort(step));
+        if (!steps.isEmpty()) {
+            steps.set(0, steps.get(0).afterSentence("Rule out the change first."));
+        }
+        return steps;
+    }
+
+    /** Returns false for a step that discards this host's unique writes, because the steps that keep them are not shown. */
+    private boolean isLastResort(Step step) {
+        return step.condition() == Condition.QUORUM_LOST
+                || (step.condition() == Condition.LOSS_ACCEPTED && state.uniqueWrites().level() != Level.CERTAIN);
+    }
+
+    private Optional<Remedy> retryRemedy() {
+        return state.remedy().filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY);
     }
 
     /** Returns the fix for etcd's own error as optional steps, because the change may be a coincidence. */
     private List<Step> alternativeFix(Plan otherwise) {
-        List<Step> fix = state.remedy()
-                .filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY)
+        List<Step> fix = retryRemedy()
                 .map(Remedy::steps)
                 .orElse(otherwise.steps().stream()
                         .limit(otherwise.action() == RepairAction.FIX_MANUALLY ? 1 : 0)
@@ -166,7 +194,8 @@ final class UndoPlanner {
         if (fix.isEmpty()) {
             return List.of();
         }
-        Step first = fix.get(0).afterClause("If that does not help, or was intended");
+        Step first = (fix.get(0).is(Control.LOG) ? fix.get(0).withPurpose("Read etcd's log") : fix.get(0))
+                .afterClause("If that does not help, or was intended");
         // Not a start: if the one after the undoing has failed, the agent keeps trying and refuses another.
         List<Step> last = isDown() ? List.of(Step.here("After that, to see the next step", Show.PROGRESS)) : List.of();
         return Stream.of(List.of(first), fix.subList(1, fix.size()), last)
@@ -196,7 +225,7 @@ final class UndoPlanner {
                 ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
                 : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));
         return Plan.of(RepairAction.FIX_MANUALLY, undo)
-                .or(apply.map(Step::optional).stream().toList());
+                .or(apply.stream().toList());
     }
 
     /** Returns the step with which etcd picks up the former settings, if it needs one. */

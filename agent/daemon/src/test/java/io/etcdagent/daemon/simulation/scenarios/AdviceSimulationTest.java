@@ -328,6 +328,38 @@ class AdviceSimulationTest {
         });
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void etcdIsKilledAfterHarmlessChange(boolean quorumLost) {
+        assertRepaired(3, cluster -> {
+            cluster.host1.unit().setRestartPolicy(RestartPolicy.NO);
+            cluster.host1.changeSettings(settings -> settings.withToken("other"));
+            cluster.fixture.settle();
+            cluster.host1.unit().kill(Duration.ofHours(2));
+            if (quorumLost) {
+                cluster.lose(cluster.host2, cluster.host3);
+            }
+            cluster.fixture.settle();
+            List<NextStep> steps = cluster.run(cluster.host1, "diagnose", Outcome.SUCCEEDED);
+            assertEquals("Undo that change", steps.get(0).purpose());
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void soleVoterHasDataThatListsAnotherVoter(boolean changed) {
+        assertRepaired(2, cluster -> {
+            SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
+            cluster.run(cluster.host2, "leave", Outcome.SUCCEEDED);
+            cluster.shell.health(cluster.host1).orElseThrow();
+            if (changed) {
+                cluster.host1.changeSettings(settings -> settings.withToken("other"));
+            }
+            cluster.host1.restoreDataImage(image);
+            cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+        });
+    }
+
     @Test
     void hostIsLostDuringMaintenance() {
         assertRepaired(3, cluster -> {
