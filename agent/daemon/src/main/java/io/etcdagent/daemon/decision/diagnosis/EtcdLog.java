@@ -91,6 +91,15 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous) {
         return lines.subList(Math.max(0, lines.size() - MAX_TAIL_LINES), lines.size());
     }
 
+    /** Quotes a line. A long one loses its middle, because Go puts the cause at the end of an error. */
+    static String quote(LogLine line) {
+        String text = line.quote();
+        int half = MAX_LINE_LENGTH / 2;
+        return text.length() <= MAX_LINE_LENGTH
+                ? text
+                : text.substring(0, half) + "…" + text.substring(text.length() - half);
+    }
+
     /** Truncates a long line, keeping the end of the range {@code [from, to)} and, if possible, its start. */
     static String truncate(String line, int from, int to) {
         if (line.length() <= MAX_LINE_LENGTH) {

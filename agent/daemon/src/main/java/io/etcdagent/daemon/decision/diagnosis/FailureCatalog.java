@@ -717,15 +717,16 @@ final class FailureCatalog {
     /** A failure whose pattern matches the message of a log line, with the matching part. */
     record LogMatch(Failure failure, LogLine line, String match) {
 
-        /** The number of characters at each end of a match that are used to locate it in the raw log line. */
+        /** The number of characters at each end of a match that are used to locate it in the quotation. */
         private static final int ANCHOR_LENGTH = 12;
 
         /** Returns the line, truncated around the match. */
         String quote() {
+            String text = line.quote();
             int length = Math.min(ANCHOR_LENGTH, match.length());
-            int from = Math.max(0, line.text().indexOf(match.substring(0, length)));
-            int to = line.text().indexOf(match.substring(match.length() - length), from) + length;
-            return EtcdLog.truncate(line.text(), from, Math.max(from, to));
+            int from = Math.max(0, text.indexOf(match.substring(0, length)));
+            int to = text.indexOf(match.substring(match.length() - length), from) + length;
+            return EtcdLog.truncate(text, from, Math.max(from, to));
         }
     }
 

@@ -96,7 +96,7 @@ final class FailureMatcher {
     private static List<Match> match(Evidence evidence) {
         Map<DiagnosisId, String> loggedLines =
                 findFailureLogLines(evidence.log().relevantInvocation());
-        Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line.text(), 0, 0));
+        Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(EtcdLog::quote);
         List<Match> matches = new ArrayList<>();
 
         for (Failure failure : FailureCatalog.ALL) {

@@ -59,7 +59,6 @@ final class RepeatedWarning {
             "lost (?:the )?TCP streaming|became inactive"));
 
     private static final Pattern VARYING = Pattern.compile("\\b[0-9a-f]*\\d\\w*");
-    private static final Pattern ZAP_HEADER = Pattern.compile("\"(?:level|ts|caller|logger)\":\"[^\"]*\",");
 
     private RepeatedWarning() {}
 
@@ -117,7 +116,6 @@ final class RepeatedWarning {
                 ? Finding.of(
                         Symptom.REJECTS_CONNECTIONS, member, new Detail.Rejections(count, Rejection.of(line.message())))
                 : Finding.of(Symptom.REPEATED_WARNING, member, new Detail.Count(count));
-        String quote = EtcdLog.truncate(ZAP_HEADER.matcher(line.text()).replaceAll(""), 0, 0);
-        return finding.withClues(new Finding.Clues(List.of(), List.of(), Optional.of(quote)));
+        return finding.withClues(new Finding.Clues(List.of(), List.of(), Optional.of(EtcdLog.quote(line))));
     }
 }

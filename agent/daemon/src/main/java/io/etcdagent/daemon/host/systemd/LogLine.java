@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.host.systemd;
 
+import java.util.Objects;
+
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
@@ -53,6 +55,19 @@ public record LogLine(String text, String message, boolean fatal) {
     private static final Pattern UNQUOTED_NAME =
             Pattern.compile("(?<=\\b(?:user|role|token):? ).*|(?<=certificate is valid for ).*(?=, not )");
 
+    /** Matches a field whose value is a string, a flat list or a scalar, or else any string. Either may be cut off. */
+    private static final Pattern FIELD = Pattern.compile(
+            "\"(" + STRING_CONTENT + ")(?:\": ?(?:\"(" + STRING_CONTENT + ")\"?|(\\[[^\\[\\]{]*+]|[\\w.+-]++))|\"?)");
+
+    /** The zap fields that say nothing about the event. */
+    private static final Set<String> HEADER_FIELDS = Set.of("level", "ts", "caller", "logger", "stacktrace");
+
+    private static final Pattern TIME_OF_DAY =
+            Pattern.compile("(?:\\{\"level\":\"\\w+\",\"ts\":\")?\\d{4}-\\d\\d-\\d\\d[T ](\\d\\d:\\d\\d:\\d\\d)");
+
+    /** etcd's message for any failed start, whether or not discovery is in use. */
+    private static final String FAILED_START = "discovery failed: ";
+
     /** Parses a line in which tabs have been replaced with spaces. */
     public static LogLine parse(String text) {
         Matcher json = JSON_HEADER.matcher(text);
@@ -100,6 +115,52 @@ public record LogLine(String text, String message, boolean fatal) {
             }
         }
         return message.toString();
+    }
+
+    /**
+     * Returns the line for a reader: the time as logged, the message, the error, and the fields that add to them. Like
+     * {@code text}, it has client-supplied content.
+     */
+    public String quote() {
+        Matcher console = CONSOLE_HEADER.matcher(text);
+        Matcher capnslog = CAPNSLOG_HEADER.matcher(text);
+        String body = "";
+        if (JSON_HEADER.matcher(text).lookingAt()) {
+            body = quoteFields("", text);
+        } else if (console.lookingAt()) {
+            int fields = text.indexOf(" {\"", console.end());
+            int end = fields < 0 ? text.length() : fields;
+            body = quoteFields(text.substring(console.end(), end), text.substring(end));
+        } else if (capnslog.lookingAt()) {
+            body = text.substring(capnslog.end());
+        }
+        if (body.isBlank()) {
+            return text;
+        }
+        Matcher time = TIME_OF_DAY.matcher(text);
+        return (time.lookingAt() ? time.group(1) + " " : "")
+                + (body.startsWith(FAILED_START) ? body.substring(FAILED_START.length()) : body);
+    }
+
+    private static String quoteFields(String start, String json) {
+        StringBuilder event = new StringBuilder(start);
+        StringJoiner others = new StringJoiner(", ", " (", ")").setEmptyValue("");
+        Matcher field = FIELD.matcher(json);
+        while (field.find()) {
+            String name = field.group(1);
+            String value = field.group(2) != null
+                    ? unescape(field.group(2))
+                    : Objects.requireNonNullElse(field.group(3), "").replace("\"", "");
+            if (value.isEmpty() || HEADER_FIELDS.contains(name)) {
+                continue;
+            }
+            if (MESSAGE_FIELDS.contains(name)) {
+                event.append(event.isEmpty() ? "" : ": ").append(value);
+            } else {
+                others.add(name + "=" + value);
+            }
+        }
+        return event.toString() + others;
     }
 
     private static String unescape(String content) {

@@ -423,7 +423,7 @@ final class FailureMatcherTest {
                 RecoveryAdvice.NOT_RECOMMENDED,
                 crashLooping(3, 1).withLog(lines));
 
-        assertEquals(lines[lines.length - 1], cause.evidence());
+        assertEquals(EtcdLog.parseLine(lines[lines.length - 1]).quote(), cause.evidence());
     }
 
     @Test

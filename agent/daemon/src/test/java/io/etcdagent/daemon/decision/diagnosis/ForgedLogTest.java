@@ -95,7 +95,7 @@ final class ForgedLogTest {
                 assertCause(DiagnosisId.UNKNOWN_ERROR, crashLooping(3, 1).withLog(lines));
 
         assertEquals(1, report.findings().size(), report::toString);
-        assertEquals(REAL_EXIT, report.findings().get(0).evidence());
+        assertEquals("unrecognized error", report.findings().get(0).evidence());
     }
 
     /** The text logger of etcd 3.3 and 3.4 does not escape a newline in a user name. */
