@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.assessment;
 
+import io.etcdagent.daemon.observation.cluster.OsError;
+
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -33,6 +35,7 @@ import java.util.Optional;
  * @param failure the diagnosis, if it is one of the catalog or the preflight rather than a finding of {@code cluster}
  * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
  * @param settingsInError the settings that etcd's error or the preflight is about, unless the data is the cause
+ * @param osError the error of the operating system that the log line states
  */
 public record Assessment(
         Host host,
@@ -53,7 +56,8 @@ public record Assessment(
         String cause,
         Optional<DiagnosisId> failure,
         Optional<String> logLine,
-        List<ConfigItem> settingsInError) {
+        List<ConfigItem> settingsInError,
+        Optional<OsError> osError) {
 
     /**
      * What is needed to spell commands for this host.

@@ -88,7 +88,8 @@ final class Assessor {
                         .filter(failure -> failure.kind() != Failure.Kind.FINDING)
                         .map(Failure::id),
                 matches.stream().findFirst().flatMap(Match::line),
-                assessor.settingsInError(data));
+                assessor.settingsInError(data),
+                matches.stream().findFirst().flatMap(match -> match.osError(evidence)));
     }
 
     /** Returns the settings that etcd's error concerns. The preflight names them where etcd does not. */

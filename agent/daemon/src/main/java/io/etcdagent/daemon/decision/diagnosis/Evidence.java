@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.OsError;
+
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.model.Alarm;
@@ -172,6 +174,7 @@ record Evidence(
         return template.replace("{member}", localLabel())
                 .replace("{original}", identity().original().map(Member::label).orElse("another member"))
                 .replace("{unit}", node.unitName())
+                .replace("{error}", OsError.toSuffix(ExitEvidence.osError(this)))
                 .replace("{data}", ShellWords.quote(dataDirectory()));
     }
 

@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.OsError;
+import java.nio.file.Path;
+import java.util.stream.Stream;
+
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.InvocationLog.Stage;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
@@ -77,6 +81,29 @@ final class ExitEvidence {
                 .exitLine()
                 .or(() -> failed ? invocation.lastMessage() : Optional.empty())
                 .filter(line -> !rulesOutErrorExit(evidence));
+    }
+
+    /** Returns the error of the operating system with which etcd has exited. */
+    static Optional<OsError> osError(Evidence evidence) {
+        return exitMessage(evidence).flatMap(OsError::findIn);
+    }
+
+    /** Returns the data or WAL directory if etcd's error names it. No path is taken from the log, which is untrusted. */
+    static Optional<Path> directoryInError(Evidence evidence) {
+        String message = exitMessage(evidence).orElse("");
+        return Stream.concat(
+                        evidence.localConfig().flatMap(LocalMember::walDirectory).stream(),
+                        Stream.of(evidence.dataDirectory()))
+                .filter(directory -> message.contains(directory + "/") || message.contains(directory + ":"))
+                .findFirst();
+    }
+
+    /** Returns etcd's last words. Unlike {@link #exitLine}, it includes a bare message while systemd restarts etcd. */
+    private static Optional<String> exitMessage(Evidence evidence) {
+        return evidence.invocationLog().exitReport().stream()
+                .reduce((first, second) -> second)
+                .filter(line -> !rulesOutErrorExit(evidence))
+                .map(LogLine::message);
     }
 
     static ConditionResult exitedWithError(Evidence evidence) {

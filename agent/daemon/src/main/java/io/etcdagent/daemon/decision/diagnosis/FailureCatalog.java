@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.OsError;
+import java.util.stream.Stream;
+
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.unitFailure;
@@ -72,7 +75,7 @@ final class FailureCatalog {
     private static final Step CHECK_DISK =
             Step.here("Check the kernel log for disk errors", new Shell("dmesg -T | tail -50"));
 
-    static final List<Failure> ALL = List.of(
+    static final List<Failure> ALL = withStatedErrors(
             // The unit
             failure(DiagnosisId.STOPPED_FOR_MAINTENANCE, FATAL)
                     .kind(UNIT_STATE)
@@ -184,7 +187,7 @@ final class FailureCatalog {
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::cannotCreateDataDirectory)
                     .unless(ExitEvidence::needsDataDirectorySetting)
-                    .describe("etcd cannot create {data}.")
+                    .describe("etcd cannot create {data}{error}.")
                     .nextStep(
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user",
                             Control.SETTINGS)
@@ -258,8 +261,17 @@ final class FailureCatalog {
                             evidence -> new Shell("df -h " + ShellWords.quote(evidence.dataDirectory())))
                     .thenRetry()
                     .build("Do not delete files under {data}.", NOT_RECOMMENDED),
+            // Likewise. A file system that turns read-only under an open file has usually had an error.
+            failure(DiagnosisId.DISK_FAILING, FATAL)
+                    .logPatterns("input/output error", "structure needs cleaning")
+                    .logPatterns("^(?!.*\\b(?:open|mkdir) ).*read-only file system")
+                    .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
+                    .describe("The disk that holds {data} is failing{error}.")
+                    .nextStep(CHECK_DISK)
+                    .nextStep("Repair or replace the disk. Then", Show.PROGRESS)
+                    .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
-                    .logPatterns("open [^\"]*/member/[^\"]*: permission denied")
+                    .logPatterns("open [^\"]*/member/[^\"]*: (?:permission denied|read-only file system)")
                     .logPatterns("cannot access (?:data|member) directory")
                     .logPatterns("cannot write to (?:member|WAL) directory")
                     .logPatterns("failed to (?:list data directory|create snapshot directory)")
@@ -268,19 +280,12 @@ final class FailureCatalog {
                     .logPatterns("directory .*does(?:n't| not) have (?:the )?expected permission.*refus")
                     .provenBy(Evidence::notServing, DiskEvidence::directoryUnreadable)
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
-                    .describe("etcd does not have permission to read or write {data}.")
+                    .describe("etcd on {member} cannot read or write {data}{error}.")
                     .explain(
-                            "Access is denied by the file owner, the file mode, SELinux or AppArmor. This often happens after files were copied as root.")
-                    .nextStep(FailureCatalog::correctOwner)
+                            "The mount, the file owner, the file mode, SELinux or AppArmor can deny access. Files that root has copied often have the wrong owner.")
+                    .nextStep(FailureCatalog::restoreAccess)
                     .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
-            failure(DiagnosisId.DISK_FAILING, FATAL)
-                    .logPatterns("input/output error", "read-only file system", "structure needs cleaning")
-                    .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
-                    .describe("The disk that holds {data} is failing.")
-                    .nextStep(CHECK_DISK)
-                    .nextStep("Repair or replace the disk. Then", Show.PROGRESS)
-                    .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logPatterns("db file is flocked by another process, or taking too long")
                     .logPatterns("another etcd process is using \"\" and holds the file lock")
@@ -326,20 +331,6 @@ final class FailureCatalog {
                             "Do not start it unless its hash matched theirs: it would serve its own data.",
                             OPERATOR_DECISION),
             // Binary, settings and addresses
-            failure(DiagnosisId.PORT_IN_USE, FATAL)
-                    .logPatterns("bind: address already in use")
-                    .describe("Another process is already listening on a port that {member} is configured to use.")
-                    .nextStep("Find the process", new Shell("ss -ltnp"))
-                    .nextStep("Stop that process, or change etcd's listen URLs", Control.SETTINGS)
-                    .thenRetry()
-                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
-            failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
-                    .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
-                    .describe("{member} is configured to listen on an address that this host does not have.")
-                    .nextStep("List the host's addresses", new Shell("ip -br address"))
-                    .nextStep("Correct etcd's listen and advertise URLs", Control.SETTINGS)
-                    .thenRetry()
-                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
@@ -359,34 +350,6 @@ final class FailureCatalog {
                     .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume", Control.SETTINGS)
                     .thenRetry()
                     .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
-            failure(DiagnosisId.TLS_FILES, FATAL)
-                    .logPatterns(
-                            "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
-                                    + " denied)")
-                    .logPatterns("tls: private key does not match public key")
-                    .logPatterns("tls: failed to find any PEM data", "PEM inputs may have been switched")
-                    .logPatterns("could not get certs")
-                    .describe("One of etcd's TLS files is missing or unreadable, or the key does not match.")
-                    .nextStep("Check the configured files, and make them readable by etcd's user", Control.SETTINGS)
-                    .thenRetry()
-                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
-            failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
-                    .logPatterns("couldn't find local name \"\" in the initial cluster configuration")
-                    .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
-                    .nextStep("List the member names", Show.MEMBERS)
-                    .nextStep("Correct the settings", Control.SETTINGS)
-                    .thenRetry()
-                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
-            failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
-                    .logPatterns("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
-                    .logPatterns("--initial-advertise-peer-urls has .* but missing from --initial-cluster")
-                    .logPatterns("failed to resolve .* to match --initial-cluster")
-                    .describe(
-                            "ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
-                    .nextStep("List the peer URLs", evidence -> evidence.etcdctl("member", "list"))
-                    .nextStep("Correct the settings", Control.SETTINGS)
-                    .thenRetry()
-                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("A host name in the peer URLs of {member} does not resolve.")
@@ -579,7 +542,8 @@ final class FailureCatalog {
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
-                    .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
+                    .describe("etcd exited before opening its data, so the cause is in its settings or on its host{error}.")
+                    .nextStep(FailureCatalog::relieveHost)
                     .nextStep("Correct the error shown in the log line", Control.SETTINGS)
                     .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
@@ -596,7 +560,8 @@ final class FailureCatalog {
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
-                    .describe("{member} exited with an unrecognized error.")
+                    .describe("{member} exited with an error{error}.")
+                    .nextStep(FailureCatalog::relieveHost)
                     .nextStep("If the log line refers to a setting, correct it", Control.SETTINGS)
                     .nextStep("Read the preceding log lines", Control.LOG)
                     .manualStep(
@@ -608,6 +573,15 @@ final class FailureCatalog {
     private static final String REJECTED_CLIENT = "rejected connection on client endpoint";
 
     private FailureCatalog() {}
+
+    /** Returns the entries, with each {@link StatedError} at the start of those about settings. */
+    private static List<Failure> withStatedErrors(Failure... entries) {
+        List<Failure> all = new ArrayList<>(List.of(entries));
+        all.addAll(
+                all.stream().map(Failure::id).toList().indexOf(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS),
+                Stream.of(StatedError.values()).map(StatedError::toFailure).toList());
+        return List.copyOf(all);
+    }
 
     /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
     static Failure of(PreflightFinding finding, boolean healthy) {
@@ -668,6 +642,41 @@ final class FailureCatalog {
                                 ? "This alone is no reason to replace a member."
                                 : "Replacing a member would not fix this: its data is not the cause.",
                         NOT_RECOMMENDED);
+    }
+
+    /** Returns the steps for an error of the operating system whose remedy is the same wherever etcd has met it. */
+    private static List<Step> relieveHost(Evidence evidence) {
+        OsError error = ExitEvidence.osError(evidence).orElse(null);
+        if (error == null) {
+            return List.of();
+        }
+        Optional<String> directory = ExitEvidence.directoryInError(evidence).map(ShellWords::quote);
+        return switch (error) {
+            case READ_ONLY ->
+                List.of(
+                        Step.here(
+                                "Make it writable. To see how it is mounted",
+                                new Shell(directory.map(path -> "findmnt -T " + path).orElse("findmnt -O ro"))),
+                        Step.here("If it is read-only for etcd alone, lift that restriction", Control.SETTINGS)
+                                .optional());
+            case NO_SPACE, QUOTA_EXCEEDED ->
+                List.of(Step.here(
+                        "Free up space or inodes, but delete none of etcd's files. To check",
+                        new Shell("df -h; df -i")));
+            case TOO_MANY_FILES, FILE_TOO_LARGE, NO_MEMORY ->
+                List.of(Step.here("Raise that limit for etcd", Control.SETTINGS));
+            case NOT_A_DIRECTORY ->
+                directory.stream()
+                        .map(path -> Step.here("Correct the path. To see its parts", new Shell("namei -l " + path)))
+                        .toList();
+            default -> List.of();
+        };
+    }
+
+    /** Returns the steps for inaccessible data. Its owner is suspected unless etcd's error has another remedy. */
+    private static List<Step> restoreAccess(Evidence evidence) {
+        List<Step> steps = relieveHost(evidence);
+        return steps.isEmpty() ? correctOwner(evidence) : steps;
     }
 
     private static List<Step> correctOwner(Evidence evidence) {

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.OsError;
+
 import io.etcdagent.daemon.decision.advice.Plan;
 import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.Assessment;
@@ -60,6 +62,15 @@ final class FailureMatcher {
 
         String describe(Evidence evidence) {
             return evidence.expand(failure.description());
+        }
+
+        /** Returns the error of the operating system if this match rests on etcd's exit, and not on its data or unit. */
+        Optional<OsError> osError(Evidence evidence) {
+            boolean quotesExit = line.isPresent()
+                    && failure.severity() == Severity.FATAL
+                    && failure.kind() != Kind.DATA
+                    && failure.id() != DiagnosisId.UNIT_SETUP_FAILED;
+            return quotesExit ? ExitEvidence.osError(evidence) : Optional.empty();
         }
 
         boolean canExplainExit() {

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.OsError;
+
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
@@ -191,7 +193,7 @@ public final class FindingExchange implements AutoCloseable {
             return switch (known) {
                 case DOWN, UNLISTED ->
                     WireEnum.find(DiagnosisId.values(), detail)
-                            .<Detail>map(Detail.Cause::new)
+                            .<Detail>map(id -> new Detail.Cause(id, OsError.fromNumber(value)))
                             .orElseGet(Detail.None::new);
                 case SLOW_DISK, SLOW_NETWORK -> new Detail.Millis(value);
                 case CLOCK_SKEW -> new Detail.Seconds(value);
@@ -226,6 +228,10 @@ public final class FindingExchange implements AutoCloseable {
 
         /** Returns whether this needs no new write: at most its measurement has changed, and by less than half. */
         private boolean isSameAs(Entry old) {
+            if (symptom.equals(Symptom.DOWN.wireName())) {
+                // Its value is the number of an error.
+                return equals(old);
+            }
             return old.equals(new Entry(symptom, peers, old.value, detail, action, items))
                     && 2 * Math.abs(value - old.value) < Math.max(1, old.value);
         }
@@ -458,7 +464,7 @@ public final class FindingExchange implements AutoCloseable {
 
         return diagnosed
                 .localCause()
-                .map(cause -> Finding.of(Symptom.DOWN, id.get(), new Detail.Cause(cause))
+                .map(cause -> Finding.of(Symptom.DOWN, id.get(), new Detail.Cause(cause, assessment.osError()))
                         .withAction(FindingSteps.publishedAction(plan))
                         .withClues(Finding.Clues.of(assessment.settingsInError()))
                         .from(new Finding.Source(Optional.empty(), false, host)));

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.observation.cluster;
 
+import java.util.Optional;
+
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.protocol.DiagnosisId;
 
@@ -15,7 +17,18 @@ public sealed interface Detail {
     record None() implements Detail {}
 
     /** Why a member is down. */
-    record Cause(DiagnosisId id) implements Detail {}
+    record Cause(DiagnosisId id, Optional<OsError> error) implements Detail {
+
+        public Cause(DiagnosisId id) {
+            this(id, Optional.empty());
+        }
+
+        /** Returns the number of the error, which agents of 0.3.0 ignore. */
+        @Override
+        public long number() {
+            return error.map(OsError::number).orElse(0);
+        }
+    }
 
     /** How the changes since a member last worked relate to its trouble. Known only on its own host. */
     enum Suspicion implements Detail {

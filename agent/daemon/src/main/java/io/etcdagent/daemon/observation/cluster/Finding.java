@@ -218,7 +218,8 @@ public record Finding(
                         .orElse("");
             case "value" -> Long.toString(detail.number());
             case "state" -> view.find(member).filter(view::isServing).isPresent() ? "unhealthy" : "down";
-            case "cause" -> describeCause();
+            case "cause" ->
+                describeCause(id()) + (detail instanceof Detail.Cause cause ? OsError.toSuffix(cause.error()) : "");
             case "named" -> clues.items().isEmpty() ? "" : "; the error concerns " + ConfigItem.describe(clues.items());
             case "details" -> String.join(" ", clues.details());
             case "items" -> ConfigItem.describe(clues.items());
@@ -259,8 +260,9 @@ public record Finding(
                 .orElse("this host");
     }
 
-    private String describeCause() {
-        return switch (id()) {
+    /** Returns why a member with this diagnosis is down, as a clause. */
+    public static String describeCause(DiagnosisId id) {
+        return switch (id) {
             case ROLLED_BACK -> "its data was rolled back";
             case WIPED -> "its data is missing";
             case VOLUME_NOT_MOUNTED -> "its volume is not mounted";
@@ -275,7 +277,7 @@ public record Finding(
             case UNIT_MASKED -> "its unit is masked";
             case UNIT_UNUSABLE, UNIT_SETUP_FAILED -> "systemd cannot run etcd";
             case PORT_IN_USE -> "its port is in use";
-            case ADDRESS_NOT_AVAILABLE -> "its address has changed";
+            case ADDRESS_NOT_AVAILABLE -> "its host does not have its listen address";
             case TLS_FILES -> "etcd cannot load its TLS files";
             case CERTIFICATE_EXPIRED -> "its certificate has expired";
             case SETTINGS_REJECTED -> "etcd rejects its settings";

@@ -427,7 +427,8 @@ public final class RepairPlannerTest {
                         "",
                         Optional.empty(),
                         Optional.empty(),
-                        List.of());
+                        List.of(),
+                Optional.empty());
                 Assessment state = assess.apply(UNIT);
                 Assessment pod = assess.apply(KUBEADM);
                 GatePreview gates =
