@@ -106,6 +106,7 @@ final class Assessor {
                 .flatMap(config -> Stream.concat(
                         matches.stream()
                                 .filter(Match::canExplainExit)
+                                .filter(match -> match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED)
                                 .flatMap(match -> match.line().stream())
                                 .map(line -> config.settings().findMentioned(line)),
                         context.preflight().restartBlockers().stream()

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import java.util.Optional;
+import io.etcdagent.daemon.host.systemd.StartFailure;
+
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import java.util.List;
@@ -12,8 +15,9 @@ import java.util.regex.Pattern;
  *
  * @param current the last lines of the latest invocation, oldest first
  * @param previous the lines of the previous invocation if systemd has just restarted etcd automatically
+ * @param startFailure why systemd has not run etcd, if it says so
  */
-record EtcdLog(List<LogLine> current, List<LogLine> previous) {
+record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure startFailure) {
 
     /** Control, format, private-use and unassigned characters, and surrogate pairs, which truncation could split. */
     private static final Pattern UNSAFE_CHARACTERS = Pattern.compile("[\\p{C}\\x{10000}-\\x{10FFFF}]");
@@ -37,6 +41,17 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous) {
 
     private static final int MAX_LINE_LENGTH = 400;
     private static final int LEADING_CONTEXT = 100;
+
+    EtcdLog(List<LogLine> current, List<LogLine> previous) {
+        this(current, previous, StartFailure.NONE);
+    }
+
+    /** Quotes systemd's reason for not having run etcd, or else the last output of the command that has failed. */
+    Optional<String> quoteStartFailure() {
+        Optional<LogLine> output =
+                startFailure.command().isPresent() ? new InvocationLog(current).lastMessage() : Optional.empty();
+        return startFailure.logLine().map(EtcdLog::parseLine).or(() -> output).map(EtcdLog::quote);
+    }
 
     /** Parses lines as they were read from the journal or from a log file. */
     static List<LogLine> parse(List<String> lines) {

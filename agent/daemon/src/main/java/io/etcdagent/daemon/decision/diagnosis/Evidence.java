@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.host.systemd.StartFailure;
+
 import io.etcdagent.daemon.observation.cluster.OsError;
 
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
@@ -174,6 +176,7 @@ record Evidence(
         return template.replace("{member}", localLabel())
                 .replace("{original}", identity().original().map(Member::label).orElse("another member"))
                 .replace("{unit}", node.unitName())
+                .replace("{command}", log.startFailure().command().map(": "::concat).orElse(""))
                 .replace("{error}", OsError.toSuffix(ExitEvidence.osError(this)))
                 .replace("{data}", ShellWords.quote(dataDirectory()));
     }
@@ -476,16 +479,17 @@ record Evidence(
                 .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
     }
 
-    /**
-     * Met if systemd could not set up the execution environment. etcd then logs nothing, and the unit exits with a
-     * status of 200 or higher (systemd.exec(5), "Process Exit Codes").
-     */
+    /** Met if etcd never ran, because ExecStartPre= has failed or systemd could not set up the execution environment. */
     ConditionResult unitSetupFailed() {
+        if (log.startFailure().command().isPresent()
+                || unitResult(ServiceResult.RESOURCES).evaluate(this).isMet()) {
+            return ConditionResult.met(describeUnit());
+        }
         return ConditionResult.metIfPresent(observation
                 .unit()
                 .filter(state -> !state.isActive() && state.result() == ServiceResult.EXIT_CODE)
                 .map(UnitState::exitStatus)
-                .filter(status -> status >= 200 && status < 250)
+                .filter(StartFailure::isSetupStatus)
                 .map(status -> "systemd could not set up " + node.unitName() + " (status " + status + "). "
                         + explainSetupStatus(status)));
     }

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.host.systemd.StartFailure;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
@@ -65,7 +67,7 @@ public final class EvidenceCollector {
     }
 
     /**
-     * Diagnoses the member. Blocks for two journalctl calls and one systemctl call. If the member is
+     * Diagnoses the member. Blocks for a few calls of journalctl and systemctl. If the member is
      * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
      */
     public DiagnosisReport diagnose(HealthObservation observation, Context context) {
@@ -179,6 +181,7 @@ public final class EvidenceCollector {
     private EtcdLog readLog(HealthObservation observation, Optional<Path> logFile, List<String> skippedChecks) {
         List<LogLine> current = new ArrayList<>();
         List<LogLine> previous = List.of();
+        StartFailure startFailure = StartFailure.NONE;
         if (logFile.isPresent()) {
             try {
                 current.addAll(InvocationLog.fromLatest(EtcdLog.parse(LineTail.readFile(logFile.get(), MAX_LOG_LINES)))
@@ -196,10 +199,13 @@ public final class EvidenceCollector {
                     && (state.mainPid() != 0 || current.isEmpty())) {
                 previous = EtcdLog.previousInvocationLines(EtcdLog.parse(unit.logTail(MAX_LOG_LINES)));
             }
+            if (state != null && (state.isDown() || state.isAutoRestarting())) {
+                startFailure = unit.startFailure(state);
+            }
         } catch (UnitException e) {
             skippedChecks.add("Cannot read etcd's log: " + e.getMessage());
         }
-        return new EtcdLog(current, previous);
+        return new EtcdLog(current, previous, startFailure);
     }
 
     /**

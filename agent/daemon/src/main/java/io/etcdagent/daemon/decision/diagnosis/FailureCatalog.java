@@ -113,8 +113,8 @@ final class FailureCatalog {
                             RECOMMENDED),
             failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
                     .provenBy(Evidence::unitSetupFailed)
-                    .describe("systemd could not execute etcd, so there is no etcd log.")
-                    .nextStep("Correct the setting, or create the missing path, user or group", Control.SETTINGS)
+                    .describe("{member} is down because systemd cannot run etcd{command}.")
+                    .nextStep("Correct the command or setting, or create what is missing", Control.SETTINGS)
                     .nextStep("Reload the unit", new Shell("systemctl daemon-reload"))
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),

@@ -119,6 +119,9 @@ final class FailureMatcher {
             if (!proof.isEmpty() && proof.stream().allMatch(ConditionResult::isMet)) {
                 boolean quotesExit = failure.kind() == Kind.EXIT || failure.kind() == Kind.FALLBACK;
                 Optional<String> currentLine = evidence.change().isPresent() ? Optional.empty() : line;
+                if (failure.id() == DiagnosisId.UNIT_SETUP_FAILED || failure.id() == DiagnosisId.STOPPED) {
+                    currentLine = evidence.log().quoteStartFailure();
+                }
                 matches.add(new Match(failure, quotesExit ? exitLine : currentLine, proof, true));
             } else if (line.isPresent()) {
                 List<ConditionResult> preconditions = evaluate(failure.preconditions(), evidence);
@@ -190,7 +193,10 @@ final class FailureMatcher {
         boolean exitQuoted = !healthy
                 && failures.stream()
                         .anyMatch(
-                                match -> match.canExplainExit() && match.line().isPresent());
+                                match -> match.canExplainExit()
+                                        && match.line().isPresent()
+                                        // systemd does not name a missing environment file, but the preflight does.
+                                        && match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED);
         List<Match> matches = new ArrayList<>(failures);
         if (!healthy
                 && (preflight.has(PreflightFinding.Kind.START_BLOCKED)

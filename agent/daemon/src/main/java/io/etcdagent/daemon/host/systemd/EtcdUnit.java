@@ -57,6 +57,11 @@ public interface EtcdUnit {
         return List.of();
     }
 
+    /** Returns why the service manager has not run etcd, for a state in which it has no process. */
+    default StartFailure startFailure(UnitState state) throws UnitException {
+        return StartFailure.NONE;
+    }
+
     /** Returns the known files that affect how etcd starts: unit files, configuration and the binary. */
     default List<Path> settingsFiles() throws UnitException {
         return List.of();

@@ -34,6 +34,9 @@ public final class SystemdUnit implements EtcdUnit {
     private static final Logger log = LoggerFactory.getLogger(SystemdUnit.class);
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
 
+    /** How much of the journal covers systemd's messages about one failed start. */
+    private static final int START_FAILURE_LINES = 30;
+
     private static final List<String> PROPERTIES = List.of(
             "LoadState",
             "ActiveState",
@@ -312,6 +315,17 @@ public final class SystemdUnit implements EtcdUnit {
     public List<Journalctl.Entry> recentLog(String invocationId, Duration period, int maxEntries) throws UnitException {
         try {
             return journalctl.recentEntries(invocationId, period, maxEntries);
+        } catch (SystemdException e) {
+            throw new UnitException(e);
+        }
+    }
+
+    @Override
+    public StartFailure startFailure(UnitState state) throws UnitException {
+        try {
+            List<String> commands =
+                    systemctl.showAll(unit, List.of("ExecStartPre")).getOrDefault("ExecStartPre", List.of());
+            return StartFailure.of(state, commands, logTail(START_FAILURE_LINES));
         } catch (SystemdException e) {
             throw new UnitException(e);
         }

@@ -78,9 +78,12 @@ public record UnitState(
     public Optional<String> describeRestarts() {
         if (isAutoRestarting() || (restarts > 0 && !isActive())) {
             String lastExit = (isKilledBySignal() ? "signal " : "status ") + exitStatus;
+            // The status is also 0 if etcd has not run, or has not exited yet.
+            boolean exitedCleanly =
+                    exitStatus == 0 && result == ServiceResult.SUCCESS && (isAutoRestarting() || isDown());
             return Optional.of("etcd is in a restart loop (restarts: " + restarts + ", last exit: " + lastExit
                     + ", result: " + result.wireName() + ")"
-                    + (exitStatus == 0 ? ", which may mean that the member was removed" : ""));
+                    + (exitedCleanly ? ", which may mean that the member was removed" : ""));
         }
         if (restarts > 0) {
             return Optional.of("etcd was restarted automatically (restarts: " + restarts + ")");
