@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.observation.cluster.Detail;
+import io.etcdagent.daemon.observation.cluster.Rejection;
+
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -139,11 +142,9 @@ public final class FindingSteps {
                                 ? there(KubeadmPlanner.RENEW_CERTIFICATES)
                                 : fixFiles("Check the clocks, then renew the certificate"));
             case CERTIFICATE_NAMES ->
-                List.of(fixFiles("Install a certificate that was issued for the member's address"));
-            case CERTIFICATE_AUTHORITY, CERTIFICATE_REJECTED ->
-                List.of(
-                        fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
-                        Step.manual(Thresholds.CA_ROTATION_GUIDE).optional());
+                List.of(fixFiles("Install a certificate that was issued for " + dialedHosts()));
+            case CERTIFICATE_AUTHORITY -> replaceCertificate();
+            case CERTIFICATE_REJECTED -> addRejectedName().orElseGet(this::replaceCertificate);
             case CA_NOT_RELOADED -> restoreCa();
             case NOT_TLS, NOT_A_PEER_PORT ->
                 List.of(there("To compare the listen and advertise URLs", ControlAgent.CHECK_CONFIG));
@@ -225,6 +226,51 @@ public final class FindingSteps {
                         || finding.peers().size() > 1
                 ? List.of(restore)
                 : List.of(there(Step.FIND_CAUSE.withPurpose("To see what has changed")), restore.optional());
+    }
+
+    private List<Step> replaceCertificate() {
+        return List.of(
+                fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
+                Step.manual(Thresholds.CA_ROTATION_GUIDE).optional());
+    }
+
+    /**
+     * Returns the steps if a peer says that it rejects a certificate for its names. Only that peer's host knows the
+     * address, and the connections that it has logged may be those of a third host.
+     */
+    private Optional<List<Step>> addRejectedName() {
+        Optional<List<Step>> steps = Optional.empty();
+        for (Finding other : cluster.findings()) {
+            if (finding.isAboutClientPort()
+                    || !finding.peers().contains(other.member())
+                    || !(other.detail() instanceof Detail.Rejections rejections)
+                    || rejections.reason() != Rejection.NAME) {
+                continue;
+            }
+            String address = rejections.missingAddress().orElse(null);
+            if (address != null) {
+                return Optional.of(List.of(fixFiles("Check that " + address + " belongs to "
+                        + names(List.of(finding.member())) + ", and add it to its peer certificate")));
+            }
+            steps = Optional.of(List.of(
+                    fixFiles("Install a certificate with an allowed name, and each address that it connects from"),
+                    at(List.of(other.member()), Step.here("To see which one is rejected", new SearchLog("rejected")))
+                            .optional()));
+        }
+        return steps;
+    }
+
+    /** Returns the names or addresses at which the peers were contacted. */
+    private String dialedHosts() {
+        String hosts = finding.peers().stream()
+                .flatMap(id -> cluster.find(id).stream())
+                .flatMap(member -> (finding.isAboutClientPort() ? member.clientUrls() : member.peerUrls()).stream())
+                .map(url -> ShellWords.quote(UrlHost.of(url)))
+                .distinct()
+                .collect(Collectors.joining(", "));
+        // The agent may reach its own member at an address that is not advertised.
+        boolean ownEndpoint = finding.isAboutClientPort() && finding.peers().contains(finding.member());
+        return hosts.isEmpty() || ownEndpoint || finding.peers().size() > 1 ? "the member's address" : hosts;
     }
 
     private Step fixFiles(String fix) {

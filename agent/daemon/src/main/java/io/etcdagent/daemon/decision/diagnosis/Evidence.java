@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.etcd.settings.Redaction;
+
 import io.etcdagent.daemon.host.systemd.StartFailure;
 
 import io.etcdagent.daemon.observation.cluster.OsError;
@@ -176,9 +178,33 @@ record Evidence(
         return template.replace("{member}", localLabel())
                 .replace("{original}", identity().original().map(Member::label).orElse("another member"))
                 .replace("{unit}", node.unitName())
+                .replace("{difference}", describeInitialClusterDifference())
                 .replace("{command}", log.startFailure().command().map(": "::concat).orElse(""))
                 .replace("{error}", OsError.toSuffix(ExitEvidence.osError(this)))
                 .replace("{data}", ShellWords.quote(dataDirectory()));
+    }
+
+    /** Returns the peer URLs in initial-cluster, including those of this member. */
+    List<URI> initialClusterUrls() {
+        return localConfig.map(LocalMember::initialPeerUrls).orElse(List.of());
+    }
+
+    /** Returns how initial-cluster differs from the member list, as clauses. Empty unless both are known. */
+    private String describeInitialClusterDifference() {
+        List<URI> configured = initialClusterUrls();
+        List<URI> listed =
+                members().stream().flatMap(member -> member.peerUrls().stream()).toList();
+        return configured.isEmpty() || listed.isEmpty()
+                ? ""
+                : describeSurplus("the setting", configured, listed) + describeSurplus("the list", listed, configured);
+    }
+
+    private static String describeSurplus(String owner, List<URI> urls, List<URI> others) {
+        String surplus = urls.stream()
+                .filter(url -> !others.contains(url))
+                .map(url -> Redaction.redactValue(url.toString()))
+                .collect(Collectors.joining(", "));
+        return surplus.isEmpty() ? "" : "; only " + owner + " has " + surplus;
     }
 
     /** Returns etcd's data directory, or a placeholder if it is unknown. */
@@ -481,8 +507,10 @@ record Evidence(
 
     /** Met if etcd never ran, because ExecStartPre= has failed or systemd could not set up the execution environment. */
     ConditionResult unitSetupFailed() {
-        if (log.startFailure().command().isPresent()
-                || unitResult(ServiceResult.RESOURCES).evaluate(this).isMet()) {
+        // systemd does not name a missing environment file, so the preflight's finding is the better one.
+        boolean lacksResources = unitResult(ServiceResult.RESOURCES).evaluate(this).isMet()
+                && context.preflight().restartBlockers().isEmpty();
+        if (log.startFailure().command().isPresent() || lacksResources) {
             return ConditionResult.met(describeUnit());
         }
         return ConditionResult.metIfPresent(observation

@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import java.util.stream.Collectors;
+import io.etcdagent.daemon.etcd.settings.Redaction;
+import io.etcdagent.daemon.etcd.model.UrlHost;
+
 import io.etcdagent.daemon.observation.cluster.OsError;
 import java.util.stream.Stream;
 
@@ -354,7 +358,7 @@ final class FailureCatalog {
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("A host name in the peer URLs of {member} does not resolve.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
-                    .nextStep("Test the name resolution", new Shell("getent hosts NAME"))
+                    .nextStep("Test the name resolution", FailureCatalog::resolvePeers)
                     .nextStep("Correct DNS, /etc/hosts or the URL", Control.SETTINGS)
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
@@ -401,7 +405,7 @@ final class FailureCatalog {
                     .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
             failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
                     .logPatterns("error validating peerURLs .*member count is unequal")
-                    .describe("ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
+                    .describe("ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain(
                             "A joining member validates the setting against the member list, including members that were added but never started.")
                     .nextStep("Compare them", Show.MEMBERS, Control.SETTINGS)
@@ -411,7 +415,7 @@ final class FailureCatalog {
                     .logPatterns("PeerURLs: no match found for existing member")
                     .logPatterns("unmatched member while checking PeerURLs")
                     .logPatterns("error validating peerURLs ")
-                    .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
+                    .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain("A joining member resolves the host names and compares every URL.")
                     .nextStep("List the peer URLs", evidence -> evidence.etcdctl("member", "list"))
                     .nextStep("Correct the settings", Control.SETTINGS)
@@ -425,7 +429,7 @@ final class FailureCatalog {
                     .explain("A member without a WAL must fetch the member list from a peer.")
                     .nextStep(Step.here("Check the firewall. To check the peers", Show.CAUSE)
                             .on(Place.OTHER_HOSTS))
-                    .nextStep("Test the connection from this host", new Shell("curl -k https://PEER:2380/members"))
+                    .nextStep("Test the connection from this host", FailureCatalog::contactPeer)
                     .nextStep("Read etcd's log", Control.LOG)
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
@@ -642,6 +646,25 @@ final class FailureCatalog {
                                 ? "This alone is no reason to replace a member."
                                 : "Replacing a member would not fix this: its data is not the cause.",
                         NOT_RECOMMENDED);
+    }
+
+    private static Shell resolvePeers(Evidence evidence) {
+        String hosts = Stream.concat(
+                        evidence.localConfig().stream().flatMap(config -> config.peerUrls().stream()),
+                        evidence.initialClusterUrls().stream())
+                .map(url -> ShellWords.quote(UrlHost.of(url)))
+                .distinct()
+                .collect(Collectors.joining(" "));
+        return new Shell("getent hosts " + (hosts.isEmpty() ? "NAME" : hosts));
+    }
+
+    private static Shell contactPeer(Evidence evidence) {
+        String peer = evidence.localConfig().stream()
+                .flatMap(config -> config.initialPeers().keySet().stream())
+                .map(url -> Redaction.redactUrls(url.toString()))
+                .findFirst()
+                .orElse("https://PEER:2380");
+        return new Shell("curl -k " + ShellWords.quote(peer + "/members"));
     }
 
     /** Returns the steps for an error of the operating system whose remedy is the same wherever etcd has met it. */

@@ -195,7 +195,7 @@ final class FailureMatcher {
                         .anyMatch(
                                 match -> match.canExplainExit()
                                         && match.line().isPresent()
-                                        // systemd does not name a missing environment file, but the preflight does.
+                                        // That line is not etcd's, and the preflight may know more.
                                         && match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED);
         List<Match> matches = new ArrayList<>(failures);
         if (!healthy

@@ -60,6 +60,14 @@ final class RepeatedWarning {
 
     private static final Pattern VARYING = Pattern.compile("\\b[0-9a-f]*\\d\\w*");
 
+    /** Matches the errors of etcd's check that a peer's certificate has the address from which it connects. */
+    private static final Pattern ADDRESS_MISMATCH =
+            Pattern.compile("does not match any of DNSNames|certificate is valid for .*, not [\\da-f.:]+$");
+
+    /** Captures the source of a connection, which precedes all that the other side can put into the line. */
+    private static final Pattern SOURCE_ADDRESS =
+            Pattern.compile("(?:\"remote-addr\": ?|connection from )\"\\[?([\\da-f.:]{3,45})]?:\\d+\"");
+
     private RepeatedWarning() {}
 
     /**
@@ -111,10 +119,17 @@ final class RepeatedWarning {
                 && group.get(0).time().isAfter(now.minus(QUIET_PERIOD));
     }
 
+    private static Optional<String> findMissingAddress(LogLine line) {
+        Matcher source = SOURCE_ADDRESS.matcher(line.text());
+        return ADDRESS_MISMATCH.matcher(line.message()).find() && source.find()
+                ? Optional.of(source.group(1))
+                : Optional.empty();
+    }
+
     private static Finding toFinding(LogLine line, int count, MemberId member) {
         Finding finding = line.startsWith(REJECTION)
                 ? Finding.of(
-                        Symptom.REJECTS_CONNECTIONS, member, new Detail.Rejections(count, Rejection.of(line.message())))
+                        Symptom.REJECTS_CONNECTIONS, member, new Detail.Rejections(count, Rejection.of(line.message()), findMissingAddress(line)))
                 : Finding.of(Symptom.REPEATED_WARNING, member, new Detail.Count(count));
         return finding.withClues(new Finding.Clues(List.of(), List.of(), Optional.of(EtcdLog.quote(line))));
     }

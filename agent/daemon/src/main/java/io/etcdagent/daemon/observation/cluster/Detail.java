@@ -61,8 +61,23 @@ public sealed interface Detail {
     /** How often etcd has exited, and how it did the last time. */
     record Exits(long number, ServiceResult last) implements Detail {}
 
-    /** How many connections etcd has rejected, and why. */
-    record Rejections(long number, Rejection reason) implements Detail {}
+    /**
+     * How many connections etcd has rejected, and why.
+     *
+     * @param missingAddress the IP address from which they come, if their certificate lacks it. It is not published
+     */
+    record Rejections(long number, Rejection reason, Optional<String> missingAddress) implements Detail {
+
+        public Rejections(long number, Rejection reason) {
+            this(number, reason, Optional.empty());
+        }
+
+        String describe() {
+            return missingAddress
+                    .map(address -> "they come from " + address + ", which their certificate does not include")
+                    .orElse(reason.describe());
+        }
+    }
 
     /** How many requests a minute etcd refuses, and which. */
     record FailedRequests(long number, RequestFailure failure) implements Detail {}

@@ -226,7 +226,7 @@ public record Finding(
             case "caSetting" -> isAboutClientPort() ? "its ETCD_TRUSTED_CA_FILE" : "its ETCD_PEER_TRUSTED_CA_FILE";
             case "exit" -> describeExit();
             case "rejection" ->
-                (detail instanceof Detail.Rejections rejections ? rejections.reason() : Rejection.OTHER).describe();
+                detail instanceof Detail.Rejections rejections ? rejections.describe() : Rejection.OTHER.describe();
             case "requests" ->
                 detail instanceof Detail.FailedRequests failed
                         ? failed.failure().describe()
