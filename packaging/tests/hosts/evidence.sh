@@ -31,6 +31,21 @@ scenario_evidence_unrelated_change_and_port_in_use() {
         assert remove_setting ETCD_MAX_WALS host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
 }
 
+scenario_evidence_read_only_volume() {
+    assert make_leader host1 && assert on_host host3 sh -ec "systemctl stop etcd
+            mount --bind -o ro $(data_directory) $(data_directory); systemctl start --no-block etcd" &&
+        mentions host3 'cannot read or write .*: read-only file system.*findmnt -T' && assert output_lacks chown &&
+        assert output_lacks '"msg"' && mentions host1 'host3 is down because etcd cannot access its files: read-only file system' &&
+        assert on_host host3 sh -ec "umount -l $(data_directory); systemctl reset-failed etcd; systemctl restart etcd" && ends_incident
+}
+
+scenario_evidence_failed_preparation() {
+    assert make_leader host1 && assert add_drop_in host3 etcd.service '[Service]' ExecStartPre=/bin/false &&
+        assert on_host host3 systemctl restart --no-block etcd && mentions host3 'ExecStartPre=/bin/false exited with status 1' &&
+        mentions host1 'host3 is down because systemd cannot run etcd' && assert remove_drop_ins host3 etcd.service &&
+        assert on_host host3 sh -ec 'systemctl reset-failed etcd; systemctl restart etcd' && ends_incident
+}
+
 # Data that has yet to be moved is not lost, whether the setting is changed before the stop or after it.
 scenario_evidence_data_moved_during_maintenance() {
     local new=/var/lib/etcd/moved

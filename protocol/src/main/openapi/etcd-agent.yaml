@@ -1131,7 +1131,7 @@ components:
           description: The members that it is about. Empty if it is about the cluster or the agent.
           items: { type: string }
         message: { type: string }
-        logLine: { type: string, description: "The line of etcd's log that shows it. Withheld without the inspect role." }
+        logLine: { type: string, description: "The time, message and error of the log line that shows it. Withheld without the inspect role." }
 
     MemberFinding:
       description: The cause of a problem with one or more members.

@@ -51,7 +51,7 @@ public record DiagnosisReport(
      * A problem with the member, the cluster or the host.
      *
      * @param id the wire name of a {@link DiagnosisId}, which is stable across versions
-     * @param evidence the truncated line from etcd's log, or null if the finding is not based on the log
+     * @param evidence a quotation from the log of etcd's unit, or null if the finding is not based on the log
      * @param reasons the observations that support the diagnosis
      * @param nextSteps the next steps of the report if this is its first finding, and otherwise empty
      * @param avoid the actions to avoid

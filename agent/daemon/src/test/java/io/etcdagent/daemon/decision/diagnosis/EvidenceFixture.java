@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
+import io.etcdagent.daemon.host.systemd.StartFailure;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalData;
@@ -73,6 +75,7 @@ public final class EvidenceFixture {
     private Spelling spelling = new UnitSpelling("etcd.service");
     private Intent intent = Intent.NONE;
     private PreflightReport preflight = PreflightReport.PASSED;
+    private StartFailure startFailure = StartFailure.NONE;
     private List<String> currentLog = List.of();
     private List<String> previousLog = List.of();
 
@@ -251,6 +254,12 @@ public final class EvidenceFixture {
         return this;
     }
 
+    /** Sets the unit's property ExecStartPre, and systemd's messages in the journal. */
+    EvidenceFixture systemdSays(List<String> commands, String... journal) {
+        startFailure = StartFailure.of(unit.orElseThrow(), commands, List.of(journal));
+        return this;
+    }
+
     EvidenceFixture withPreviousLog(String... lines) {
         previousLog = List.of(lines);
         return this;
@@ -296,7 +305,7 @@ public final class EvidenceFixture {
                         NOW),
                 Optional.of(localMember()),
                 disk,
-                new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
+                new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog), startFailure),
                 Optional.empty(),
                 lastOperation,
                 new Context(

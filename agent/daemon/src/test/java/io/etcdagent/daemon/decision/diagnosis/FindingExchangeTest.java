@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import java.util.Optional;
+import io.etcdagent.daemon.observation.cluster.OsError;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -37,6 +40,11 @@ class FindingExchangeTest {
     static final List<Sample> GENUINE = List.of(
             new Sample(Symptom.FROZEN, 0, "", new Detail.None()),
             new Sample(Symptom.DOWN, 0, "rolled-back", new Detail.Cause(DiagnosisId.ROLLED_BACK)),
+            new Sample(
+                    Symptom.DOWN,
+                    30,
+                    "data-unreadable",
+                    new Detail.Cause(DiagnosisId.DATA_UNREADABLE, Optional.of(OsError.READ_ONLY))),
             new Sample(Symptom.REFUSED, 2380, "", new Detail.Port(2380, false)),
             new Sample(Symptom.PACKET_LOSS, 2379, "client", new Detail.Port(2379, true)),
             new Sample(Symptom.SLOW_DISK, 700, "", new Detail.Millis(700)),
@@ -55,6 +63,7 @@ class FindingExchangeTest {
 
     static final List<Sample> FORGED = List.of(
             new Sample(Symptom.DOWN, 7, "added-later", new Detail.None()),
+            new Sample(Symptom.DOWN, 999, "wiped", new Detail.Cause(DiagnosisId.WIPED)),
             new Sample(Symptom.FROZEN, 7, "wiped", new Detail.None()),
             new Sample(Symptom.REFUSED, 2380, "wiped", new Detail.Port(2380, false)),
             new Sample(Symptom.SLOW_DISK, 700, "client", new Detail.Millis(700)),

@@ -1,0 +1,211 @@
+package io.etcdagent.daemon.decision.diagnosis;
+
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import java.util.Collections;
+import org.junit.jupiter.params.provider.CsvSource;
+import io.etcdagent.daemon.observation.cluster.Detail;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import java.util.List;
+import io.etcdagent.protocol.NextStep;
+import java.util.Optional;
+import org.junit.jupiter.params.ParameterizedTest;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.provider.ValueSource;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.systemd.Journalctl.Entry;
+
+/** Tests that a diagnosis says no less than the line that it rests on, and that only its quotation has free text. */
+final class QuotationTest {
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '~', textBlock = """
+            {"level":"fatal","ts":"2026-12-31T11:56:13.2Z","caller":"a.go:2","msg":"discovery failed","error":"no \\"x\\""} ~ 11:56:13 no "x"
+            {"level":"panic","msg":"failed","path":"/db","index":7,"name":"","ips":["a","b"],"error":"bad","stacktrace":"x"} ~ failed: bad (path=/db, index=7, ips=[a,b])
+            2026-12-31T11:56:13.2Z fatal etcdmain/etcd.go:204 failed {"dir": "/d", "error": "bad"} ~ 11:56:13 failed: bad (dir=/d)
+            2026-12-31 11:56:13.245454 C | etcdmain: bad ~ 11:56:13 bad
+            flag provided but not defined: -x ~ flag provided but not defined: -x
+            {"level":"warn","msg":"cut","error":"of ~ cut: of
+            {"level":"warn"} ~ {"level":"warn"}
+            {"level":"warn","msg":"a\\u001b[2J"} ~ a\\u001b[2J
+            {"level":"fatal","msg":"bad https://u:secret@h"} ~ bad https://***@h
+            {"level":"fatal","msg":"open /a\\nPASSWORD=secret"} ~ open /a\\nPASSWORD= (value omitted)
+            """)
+    void quote_anyFormat_hasMessageAndErrorButNoSecret(String line, String expected) {
+        assertEquals(expected, EtcdLog.quote(EtcdLog.parseLine(line)));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "cannot access data directory: open /var/lib/etcd/.touch, read-only file system, findmnt -T /var/lib/etcd",
+        "cannot write to WAL directory: open /wal/.touch, read-only file system, findmnt -T /wal",
+        "open /var/log/secret.log, read-only file system, findmnt -O ro",
+        "write /wal/0.wal, read-only file system, dmesg",
+        "cannot access data directory: open /var/lib/etcd/.touch, input/output error, dmesg",
+        "cannot access data directory: open /var/lib/etcd/.touch, no space left on device, df -i",
+        "cannot access data directory: open /var/lib/etcd/.touch, too many open files, Raise that limit",
+        "failed to list data directory: open /var/lib/etcd, not a directory, namei -l /var/lib/etcd",
+        "cannot access data directory: open /var/lib/etcd/.touch, permission denied, Compare the owner",
+        "open /etc/secret.pem, no such file or directory, Check the configured files"
+    })
+    void diagnose_osError_isNamedEverywhereAndSelectsStep(String attempt, String error, String step) {
+        EvidenceFixture fixture = exitedWith(attempt + ": " + error).setting("wal-dir", "/wal");
+        FindingView cause = cause(fixture);
+        Assessment state = fixture.assess();
+        Finding published = Finding.of(
+                Symptom.DOWN, ClusterFixture.id(1), new Detail.Cause(state.failure().orElseThrow(), state.osError()));
+
+        assertEquals(attempt + ": " + error, cause.evidence());
+        assertTrue(cause.diagnosis().endsWith(error + "."), cause::toString);
+        assertTrue(published.describe(state.cluster()).endsWith(error));
+        assertTrue(cause.nextSteps().get(0).text().contains(step), cause::toString);
+        assertEquals(error.equals("permission denied"), cause.toString().contains("chown"));
+        assertOnlyQuotationHasSecret(cause);
+    }
+
+    @Test
+    void diagnose_osErrorInClientsText_isIgnored() {
+        assertEquals(Optional.empty(), exitedWith("bad key \\\"read-only file system\\\"").assess().osError());
+    }
+
+    @Test
+    void diagnose_longError_keepsItsEnd() {
+        assertTrue(String.valueOf(cause(exitedWith("x".repeat(900) + ": cause")).evidence()).endsWith(": cause"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "exit-code, code=exited ; status=1, exited with status 1",
+        "start-limit-hit, code=exited ; status=1/FAILURE, exited with status 1",
+        "signal, code=killed ; status=9/KILL, was killed by signal 9",
+        "timeout, code=killed ; status=15/TERM, timed out"
+    })
+    void diagnose_failedPreparation_namesProgram(String result, String end, String expected) {
+        FindingView cause = cause(failed(result, 0)
+                .withLog("no secret found")
+                .systemdSays(List.of(
+                        command("/bin/true", "no", "code=exited ; status=0"),
+                        command("/bin/false", "no", end),
+                        command("/bin/later", "no", "code=(null) ; status=0/0"))));
+
+        assertEquals(
+                "m1 is down because systemd cannot run etcd: ExecStartPre=/bin/false " + expected + ".",
+                cause.diagnosis());
+        assertEquals("no secret found", cause.evidence());
+        assertOnlyQuotationHasSecret(cause);
+    }
+
+    @Test
+    void diagnose_ignoredOrEarlierFailure_isNotBlamed() {
+        FindingView cause = cause(exitedWith("bind: address already in use")
+                .systemdSays(
+                        List.of(command("/bin/docker", "yes", "code=exited ; status=1")),
+                        "etcd.service: Failed at step USER spawning /bin/etcd: No such process"));
+
+        assertEquals("m1 is down because its port is in use.", cause.diagnosis());
+    }
+
+    @ParameterizedTest
+    @CsvSource(quoteCharacter = '"', textBlock = """
+            resources, 0, Failed to load environment files, Failed to run 'start' task
+            exit-code, 226, Failed to set up mount namespacing: /x, Failed at step NAMESPACE spawning /bin/etcd
+            exit-code, 203, Failed to locate executable /bin/etcd, Failed at step EXEC spawning /bin/etcd
+            """)
+    void diagnose_failedSetup_quotesSystemd(String result, int status, String reason, String step) {
+        String line = "etcd.service: " + reason + ": No such file or directory";
+        EvidenceFixture fixture = failed(result, status)
+                .systemdSays(List.of(), line, line.replace(reason, step), "Failed to start etcd.service.");
+
+        assertEquals(line, cause(fixture).evidence());
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "etcd.service: Job etcd.service/start failed with result 'dependency'.",
+                "etcd.service - etcd was skipped because of an unmet condition check (ConditionPathExists=/x)."
+            })
+    void diagnose_skippedStart_isQuotedUnlessEtcdHasRunSince(String line) {
+        EvidenceFixture stopped =
+                EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+
+        assertEquals(line, cause(stopped.systemdSays(List.of(), line)).evidence());
+        assertNull(cause(stopped.systemdSays(List.of(), line, "Stopped etcd.service.")).evidence());
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '~', textBlock = """
+            {"level":"warn","msg":"rejected connection","remote-addr":"10.0.0.103:4","error":"tls: \\"10.0.0.103\\" does not match any of DNSNames"} ~ 10.0.0.103 belongs to m3
+            {"level":"warn","msg":"rejected connection","remote-addr":"[fd00::7]:4","error":"x509: certificate is valid for fd00::3, not fd00::7"} ~ fd00::7 belongs to m3
+            rejected connection from "10.0.0.103:4" (error "x509: certificate is valid for 10.0.0.3, not 10.0.0.103", ServerName "") ~ 10.0.0.103 belongs to m3
+            rejected connection from "10.0.0.3:4" (error "client certificate authentication failed", ServerName "") ~ an allowed name
+            rejected connection from "10.0.0.3:4" (error "x509: certificate signed by unknown authority", ServerName "") ~ from the cluster
+            """)
+    void steps_rejectedCertificate_nameWhatItLacks(String line, String expected) {
+        Finding logged = RepeatedWarning.find(
+                        Collections.nCopies(200, new Entry(EvidenceFixture.NOW, line)),
+                        List.of(),
+                        ClusterFixture.id(1),
+                        EvidenceFixture.NOW)
+                .orElseThrow();
+        Finding rejected = Finding.of(
+                Symptom.CERTIFICATE_REJECTED,
+                ClusterFixture.id(3),
+                List.of(ClusterFixture.id(1)),
+                new Detail.Port(2380, /* client= */ false));
+
+        List<NextStep> steps = EvidenceFixture.planFor(ClusterFixture.of(3).finding(rejected).finding(logged));
+
+        assertTrue(steps.get(0).text().contains(expected), steps::toString);
+        assertFalse(FindingExchange.Entry.of(logged).toString().matches(".*(10\\.0|fd00).*"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "error validating peerURLs x: member count is unequal, only the list has http://127.0.0.3:2380.",
+        "error validating peerURLs x, only the setting has http://***@old:2380;",
+        "failed to resolve URL Host, getent hosts 127.0.0.1 127.0.0.2 old",
+        "cannot fetch cluster info from peer urls, curl -k http://127.0.0.2:2380/members"
+    })
+    void diagnose_failedJoin_printsKnownValues(String error, String expected) {
+        String report = FailureMatcher.of(failed("exit-code", 1)
+                        .setting(
+                                "initial-cluster",
+                                "m1=http://127.0.0.1:2380,m2=http://127.0.0.2:2380,m3=http://u:secret@old:2380")
+                        .withLog("{\"level\":\"warn\",\"msg\":\"" + error + "\"}")
+                        .evidence())
+                .toString();
+
+        assertTrue(report.contains(expected), report);
+        assertFalse(report.contains("secret"), report);
+    }
+
+    private static void assertOnlyQuotationHasSecret(FindingView cause) {
+        assertFalse((cause.diagnosis() + cause.reasons() + cause.nextSteps()).contains("secret"), cause::toString);
+    }
+
+    private static String command(String path, String ignored, String end) {
+        return "{ path=" + path + " ; argv[]=" + path + " secret ; ignore_errors=" + ignored
+                + " ; start_time=[n/a] ; stop_time=[n/a] ; pid=7 ; " + end + " }";
+    }
+
+    private static EvidenceFixture failed(String result, int status) {
+        return EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.FAILED, "failed", result, status, 0));
+    }
+
+    private static EvidenceFixture exitedWith(String error) {
+        return failed("exit-code", 1)
+                .withLog("{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"" + error + "\"}");
+    }
+
+    private static FindingView cause(EvidenceFixture fixture) {
+        return FailureMatcher.of(fixture.evidence()).findings().get(0);
+    }
+}
