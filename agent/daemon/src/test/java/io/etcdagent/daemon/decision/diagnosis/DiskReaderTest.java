@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.host.systemd.StartFailure;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -323,8 +325,11 @@ final class DiskReaderTest {
         return (EtcdUnit) Proxy.newProxyInstance(
                 EtcdUnit.class.getClassLoader(),
                 new Class<?>[] {EtcdUnit.class},
-                (proxy, method, arguments) ->
-                        method.getName().equals("settingsFiles") ? settingsFiles : List.of(lines));
+                (proxy, method, arguments) -> switch (method.getName()) {
+                    case "settingsFiles" -> settingsFiles;
+                    case "startFailure" -> StartFailure.NONE;
+                    default -> List.of(lines);
+                });
     }
 
     private static EvidenceFixture failedAt(Instant time) {
