@@ -180,6 +180,7 @@ def undo(record, mistake):
         deadline = time.monotonic() + RECOVERY_SECONDS
         await_starts()
         record["healed"] = within(HEAL_SECONDS, lambda: not judge(record["keys"]).harm)
+        record["remaining_harm"] = [] if record["healed"] else judge(record["keys"]).harm
         return deadline
 
     deadline = attempt(mistake.undo)

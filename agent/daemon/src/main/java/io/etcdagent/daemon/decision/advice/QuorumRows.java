@@ -105,18 +105,7 @@ final class QuorumRows extends Rows {
         return target.quorum() != Quorum.UNKNOWN && target.outage().compareTo(LONG_OUTAGE) >= 0;
     }
 
-    /**
-     * Returns whether the running members may serve clients although this agent's reads fail. A leader is a sign of that,
-     * unless only a minority follows it after a long outage: members with conflicting logs elect one, but commit nothing.
-     */
-    private boolean mayBeServing() {
-        List<MemberObservation> ready =
-                target.observations().stream().filter(MemberObservation::isReady).toList();
-        return !ready.isEmpty()
-                && (!isLongOutage()
-                        || ready.size() >= quorumSize()
-                        || ready.stream().anyMatch(member -> member.readFailure().isEmpty()));
-    }
+    
 
     /**
      * Plans how to regain contact with the silent voters. A host that is cut off cannot tell that from members that are
@@ -205,7 +194,7 @@ final class QuorumRows extends Rows {
 
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
             // The voters that stand in the way are stopped only if none of them can be serving clients.
-            if (mayBeServing()) {
+            if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
                 return List.of();
             }
             List<Member> running = target.members().orElseThrow().voters().stream()

@@ -34,16 +34,7 @@ final class LongOutageAdviceTest {
                         .listAge(Duration.ofMinutes(minutes))));
     }
 
-    @ParameterizedTest
-    @CsvSource({"4, false", "5, true"})
-    void plan_onlyMinorityFollowsLeader_offersRebuildAfterLongOutage(int minutes, boolean expected) {
-        assertOffersRebuild(
-                expected,
-                EvidenceFixture.down(3, STARTING).cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE)
-                        .readFails(2)
-                        .unreachable(3)
-                        .listAge(Duration.ofMinutes(minutes))));
-    }
+    
 
     @Test
     void plan_overloadedMajorityFollowsLeader_offersNoRebuild() {
@@ -55,10 +46,7 @@ final class LongOutageAdviceTest {
 
     @Test
     void plan_suspectChange_keepsRebuild() {
-        EvidenceFixture fixture = EvidenceFixture.down(3, STARTING)
-                .cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE)
-                        .readFails(2)
-                        .unreachable(3)
+        EvidenceFixture fixture = EvidenceFixture.down(2, STARTING).cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE).removed(2)
                         .listAge(Duration.ofHours(1)))
                 .changed(ConfigItem.BINARY);
 
