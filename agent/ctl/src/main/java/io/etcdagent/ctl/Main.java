@@ -1,11 +1,5 @@
 package io.etcdagent.ctl;
 
-import java.util.stream.Collectors;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
-import io.etcdagent.protocol.ShellWords;
-
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_FOOTER_HEADING;
@@ -47,6 +41,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
@@ -71,15 +66,19 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Help;
 import picocli.CommandLine.IHelpSectionRenderer;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Model.UsageMessageSpec;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Parameters;
 import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.TypeConversionException;
 import picocli.CommandLine.UnmatchedArgumentException;
@@ -102,7 +101,18 @@ public final class Main {
 
     /** The commands that {@code --help} lists. It must fit a screen of 80 by 24. */
     private static final List<String> EVERYDAY_COMMANDS = List.of(
-            "health", "members", "keys", "get", "rolling-restart", "restart", "stop", "start", "upgrade", "backup", "restore", "recover");
+            "health",
+            "members",
+            "keys",
+            "get",
+            "rolling-restart",
+            "restart",
+            "stop",
+            "start",
+            "upgrade",
+            "backup",
+            "restore",
+            "recover");
 
     private static final List<String> EVERYDAY_OPTIONS = List.of("--host", "--output");
 
@@ -279,7 +289,8 @@ public final class Main {
                 .setOut(new PrintWriter(ctl.terminal().out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
                 .setExecutionStrategy(this::execute)
-                .setParameterExceptionHandler((e, arguments) -> report(e, List.of(arguments)).code());
+                .setParameterExceptionHandler(
+                        (e, arguments) -> report(e, List.of(arguments)).code());
     }
 
     /** Adds the gates that can be overridden to the help of the command, if it starts an operation. */
@@ -447,7 +458,8 @@ public final class Main {
      */
     private static Notice suggestRestartWithCommand(List<String> arguments, int separator) {
         String dryRun = arguments.subList(0, separator).contains("--dry-run") ? " --dry-run" : "";
-        String command = arguments.stream().skip(separator + 1L).map(ShellWords::quote).collect(Collectors.joining(" "));
+        String command =
+                arguments.stream().skip(separator + 1L).map(ShellWords::quote).collect(Collectors.joining(" "));
         return Notice.of("rolling-restart takes no command, but restart does.")
                 .withDetail("It goes through a list of hosts, such as ssh://e1,ssh://e2,ssh://e3.")
                 .withNext(NextStep.forCaller(

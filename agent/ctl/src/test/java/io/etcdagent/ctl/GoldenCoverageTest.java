@@ -45,7 +45,9 @@ final class GoldenCoverageTest extends CtlFixture {
     @Test
     void everyCommand_hasSuccessfulTranscript() {
         // A watch never exits successfully, picocli generates the completion script, and the version varies.
-        assertEquals(List.of("watch", "completion", "version"), findUncoveredCommands(invocation -> invocation.status() == 0));
+        assertEquals(
+                List.of("watch", "completion", "version"),
+                findUncoveredCommands(invocation -> invocation.status() == 0));
     }
 
     @Test

@@ -1,7 +1,5 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.protocol.OperationView;
-
 import static io.etcdagent.ctl.ResponseFixtures.event;
 import static io.etcdagent.ctl.ResponseFixtures.operation;
 import static io.etcdagent.ctl.ResponseFixtures.problem;
@@ -15,6 +13,7 @@ import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.Script;

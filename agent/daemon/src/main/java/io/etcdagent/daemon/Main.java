@@ -1,7 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.datadir.files.CurrentUser;
-
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.Setting;
@@ -21,6 +19,7 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.probe.MemberCache;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.state.OperationStore;
+import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.SystemdException;
@@ -189,8 +188,14 @@ public final class Main {
 
     private int checkConfig(ConfigReport report) {
         // Another user would find problems with every file that only etcd's user can read.
-        if (!CurrentUser.isRoot() && report.discoveryResult().unitUser().filter(CurrentUser::differsFrom).isPresent()) {
-            return fail(EXIT_USAGE, "only root and etcd's user can check etcd's files; run: sudo etcd-agent --check-config");
+        if (!CurrentUser.isRoot()
+                && report.discoveryResult()
+                        .unitUser()
+                        .filter(CurrentUser::differsFrom)
+                        .isPresent()) {
+            return fail(
+                    EXIT_USAGE,
+                    "only root and etcd's user can check etcd's files; run: sudo etcd-agent --check-config");
         }
         List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
         report.config()

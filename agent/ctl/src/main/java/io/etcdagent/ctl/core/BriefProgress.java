@@ -2,14 +2,14 @@ package io.etcdagent.ctl.core;
 
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import java.util.List;
-import org.jspecify.annotations.Nullable;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
-import java.util.Optional;
 import io.etcdagent.protocol.Phase;
+import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reduces the progress of a restart to what an operator would have done by hand. JSON and {@code operations ID} show
@@ -37,7 +37,8 @@ public final class BriefProgress {
             return Optional.of(operation.message());
         }
         Phase phase = operation.phase();
-        boolean announcesPhase = previous == null ? event.sequence() == 1 : previous.operation().phase() != phase;
+        boolean announcesPhase =
+                previous == null ? event.sequence() == 1 : previous.operation().phase() != phase;
         boolean minorPhase = isBookkeeping(phase)
                 || phase == Phase.QUEUE
                 || phase == Phase.MOVE_LEADER

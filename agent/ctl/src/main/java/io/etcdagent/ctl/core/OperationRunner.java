@@ -1,7 +1,5 @@
 package io.etcdagent.ctl.core;
 
-import java.util.Optional;
-
 import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
@@ -28,6 +26,7 @@ import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
@@ -189,7 +188,9 @@ public final class OperationRunner {
         if (!ctl.isJson()) {
             terminal.print("  Requested at " + operation.startedAt() + " by " + operation.requestedBy());
         }
-        printResult(newFollower(operation).follow(new EventPrinter(/* brief= */ false)).operation());
+        printResult(newFollower(operation)
+                .follow(new EventPrinter(/* brief= */ false))
+                .operation());
     }
 
     /** Runs an operation without printing anything. */
@@ -207,7 +208,9 @@ public final class OperationRunner {
     /** Prints the progress of an operation that is a step of a procedure, and returns its final state. */
     public OperationView follow(OperationView operation) throws AgentException, CommandException, InterruptedException {
         printTitle(operation);
-        return newFollower(operation).follow(new EventPrinter(/* brief= */ true)).operation();
+        return newFollower(operation)
+                .follow(new EventPrinter(/* brief= */ true))
+                .operation();
     }
 
     /**
@@ -383,8 +386,7 @@ public final class OperationRunner {
         private static String format(OperationEvent event, String text) {
             String elapsed = "%7s".formatted(formatDuration(Duration.ofMillis(event.elapsedMillis())));
             String phase = "%-12s".formatted(event.operation().phase().wireName());
-            return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  "
-                    + text;
+            return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  " + text;
         }
     }
 }

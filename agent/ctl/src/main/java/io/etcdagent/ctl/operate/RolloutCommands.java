@@ -1,7 +1,5 @@
 package io.etcdagent.ctl.operate;
 
-import java.util.Objects;
-
 import static io.etcdagent.ctl.core.CommandException.usage;
 
 import io.etcdagent.ctl.core.ClusterCommand;
@@ -33,6 +31,7 @@ import io.etcdagent.protocol.client.EventStream;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicReference;
@@ -342,7 +341,9 @@ public final class RolloutCommands {
                     ? "The safety checks pass. The plan is:"
                     : plan.kind().displayName() + " refused. Nothing was started.";
             Notice notice = Objects.requireNonNullElse(plan.notice(), Notice.of(summary));
-            plan = plan.toBuilder().notice(new Notice(summary, notice.details(), notice.next())).build();
+            plan = plan.toBuilder()
+                    .notice(new Notice(summary, notice.details(), notice.next()))
+                    .build();
         }
         ctl.print(plan, view -> RolloutFormatter.format(view, ctl.now(), !prompting, ctl.steps()));
         return passed ? ExitCode.OK : ExitCode.REFUSED;

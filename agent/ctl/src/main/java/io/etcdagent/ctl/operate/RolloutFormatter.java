@@ -1,10 +1,9 @@
 package io.etcdagent.ctl.operate;
 
-import io.etcdagent.ctl.core.BriefProgress;
-
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
+import io.etcdagent.ctl.core.BriefProgress;
 import io.etcdagent.ctl.core.FollowUpCommand;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.RemoteSteps;

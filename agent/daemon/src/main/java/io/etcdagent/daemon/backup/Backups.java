@@ -859,7 +859,10 @@ public final class Backups implements AutoCloseable {
             return new CheckView(
                     "backup-age",
                     degraded ? CheckState.WARNING : CheckState.OK,
-                    describeErrors().map(reason -> "On this node: " + reason + (reason.endsWith(".") ? " " : ". ")).orElse("") + latest,
+                    describeErrors()
+                                    .map(reason -> "On this node: " + reason + (reason.endsWith(".") ? " " : ". "))
+                                    .orElse("")
+                            + latest,
                     (double) status.age().toSeconds(),
                     maxAgeSeconds,
                     "seconds",

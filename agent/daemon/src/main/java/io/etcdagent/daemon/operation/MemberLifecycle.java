@@ -1,8 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.gates.Gate;
@@ -229,7 +228,8 @@ public final class MemberLifecycle {
         if (!failedGates.isEmpty() && !StartGates.isMismatch(failedGates)) {
             Assessment assessment = diagnose(run);
             boolean down = assessment.process() == ProcessState.DOWN || assessment.process() == ProcessState.CRASH_LOOP;
-            Notice notice = Notice.of(label + (down ? " is down: etcd failed to start." : " was " + action + " but is not healthy."))
+            Notice notice = Notice.of(label
+                            + (down ? " is down: etcd failed to start." : " was " + action + " but is not healthy."))
                     .withDetails(priorFailures)
                     .withDetail(assessment.cause())
                     .withDetail(

@@ -1,11 +1,11 @@
 package io.etcdagent.datadir.files;
 
-import java.nio.file.FileSystems;
-import java.nio.file.attribute.UserPrincipalLookupService;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystems;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.UserPrincipalLookupService;
 
 /** The user that this process runs as. */
 public final class CurrentUser {
@@ -23,7 +23,8 @@ public final class CurrentUser {
     public static boolean differsFrom(String user) {
         UserPrincipalLookupService users = FileSystems.getDefault().getUserPrincipalLookupService();
         try {
-            return !users.lookupPrincipalByName(user).equals(users.lookupPrincipalByName(String.valueOf(effectiveUid())));
+            return !users.lookupPrincipalByName(user)
+                    .equals(users.lookupPrincipalByName(String.valueOf(effectiveUid())));
         } catch (IOException e) {
             return false;
         }

@@ -1,9 +1,10 @@
 package io.etcdagent.datadir.files;
 
-import java.io.IOException;
-import org.junit.jupiter.api.Test;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import org.junit.jupiter.api.Test;
 
 class CurrentUserTest {
 

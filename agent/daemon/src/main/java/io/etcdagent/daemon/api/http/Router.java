@@ -163,9 +163,9 @@ public final class Router {
     private Response invoke(Route route, Request request, Map<String, String> variables) throws ApiException {
         Caller caller = request.caller();
         if (!caller.role().includes(route.role())) {
-            throw ProblemType.FORBIDDEN.toException(
-                    "Permission denied. " + forbiddenHint + " " + route + " requires the role '" + route.role().wireName() + "', but " + caller.name()
-                            + " has the role '" + caller.role().wireName() + "'.");
+            throw ProblemType.FORBIDDEN.toException("Permission denied. " + forbiddenHint + " " + route
+                    + " requires the role '" + route.role().wireName() + "', but " + caller.name() + " has the role '"
+                    + caller.role().wireName() + "'.");
         }
         // Ignoring a parameter such as ?dryRun=true would run the real operation.
         if (route.method() != Method.GET && request.hasQuery()) {

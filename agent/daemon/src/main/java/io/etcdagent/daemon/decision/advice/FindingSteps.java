@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.observation.cluster.Detail;
-import io.etcdagent.daemon.observation.cluster.Rejection;
-
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -12,7 +9,9 @@ import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
@@ -141,8 +140,7 @@ public final class FindingSteps {
                         supervisor == Supervisor.KUBELET
                                 ? there(KubeadmPlanner.RENEW_CERTIFICATES)
                                 : fixFiles("Check the clocks, then renew the certificate"));
-            case CERTIFICATE_NAMES ->
-                List.of(fixFiles("Install a certificate that was issued for " + dialedHosts()));
+            case CERTIFICATE_NAMES -> List.of(fixFiles("Install a certificate that was issued for " + dialedHosts()));
             case CERTIFICATE_AUTHORITY -> replaceCertificate();
             case CERTIFICATE_REJECTED -> addRejectedName().orElseGet(this::replaceCertificate);
             case CA_NOT_RELOADED -> restoreCa();

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.decision.advice;
 
-import java.time.Duration;
-import io.etcdagent.daemon.observation.cluster.Quorum;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -13,6 +10,7 @@ import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
@@ -20,6 +18,7 @@ import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -31,7 +30,6 @@ import java.util.stream.Collectors;
 final class QuorumRows extends Rows {
     /** How long reads must have failed before neither a slow start nor an overload is the likely cause. */
     private static final Duration LONG_OUTAGE = Duration.ofMinutes(5);
-
 
     QuorumRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -90,8 +88,8 @@ final class QuorumRows extends Rows {
     }
 
     /**
-     * Plans for the only known voter, which does not serve. Its data may list a voter that the cached member list lacks,
-     * after a promotion or a rollback, and etcd then waits for that voter forever.
+     * Plans for the only known voter, which does not serve. Its data may list a voter that the cached member list
+     * lacks, after a promotion or a rollback, and etcd then waits for that voter forever.
      */
     private Plan reviveSoleVoter() {
         if (state.process() != ProcessState.RUNNING || !isLongOutage()) {
@@ -104,8 +102,6 @@ final class QuorumRows extends Rows {
     private boolean isLongOutage() {
         return target.quorum() != Quorum.UNKNOWN && target.outage().compareTo(LONG_OUTAGE) >= 0;
     }
-
-    
 
     /**
      * Plans how to regain contact with the silent voters. A host that is cut off cannot tell that from members that are

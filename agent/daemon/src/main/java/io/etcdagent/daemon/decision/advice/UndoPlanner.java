@@ -1,9 +1,5 @@
 package io.etcdagent.daemon.decision.advice;
 
-import java.util.ArrayList;
-
-import io.etcdagent.protocol.NextStep.Condition;
-import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -16,6 +12,7 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
@@ -25,9 +22,11 @@ import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -96,7 +95,9 @@ final class UndoPlanner {
         };
     }
 
-    /** Returns whether the change followed the trouble, and neither etcd's error nor the state of the data points to it. */
+    /**
+     * Returns whether the change followed the trouble, and neither etcd's error nor the state of the data points to it.
+     */
     private boolean mayBeRepair() {
         return change.detail() == Suspicion.POSSIBLE_REPAIR
                 && change.action() != RepairAction.START
@@ -149,7 +150,11 @@ final class UndoPlanner {
                 .filter(step -> retryRemedy().isPresent())
                 .map(step -> otherwise.steps().size() == 1 ? step.withPurpose("Then") : step.afterClause("Then"))
                 .findFirst();
-        Plan plan = undo(start.or(() -> apply.map(Step::optional)));
+        // The alternative to that start is the only safe step for a restored host.
+        List<Step> insteadOfStart = otherwise.steps().stream()
+                .filter(step -> start.isPresent() && step.condition() != null)
+                .toList();
+        Plan plan = undo(start.or(() -> apply.map(Step::optional))).or(insteadOfStart);
         if (movesData()) {
             return plan.or(Step.manual("If the data was meant to move, move it there while etcd is stopped")
                             .optional())
@@ -170,14 +175,21 @@ final class UndoPlanner {
         steps.removeIf(step -> !isLastResort(step));
         if (!steps.isEmpty()) {
             steps.set(0, steps.get(0).afterSentence("Rule out the change first."));
+            if (otherwise.action() == RepairAction.DIAGNOSE) {
+                // Attending to the other hosts loses nothing, so it must not be left out.
+                steps.add(0, otherwise.steps().get(0).optional());
+            }
         }
         return steps;
     }
 
-    /** Returns false for a step that discards this host's unique writes, because the steps that keep them are not shown. */
+    /**
+     * Returns false for a step that discards this host's unique writes, because the steps that keep them are not shown.
+     */
     private boolean isLastResort(Step step) {
         return step.condition() == Condition.QUORUM_LOST
-                || (step.condition() == Condition.LOSS_ACCEPTED && state.uniqueWrites().level() != Level.CERTAIN);
+                || (step.condition() == Condition.LOSS_ACCEPTED
+                        && state.uniqueWrites().level() != Level.CERTAIN);
     }
 
     private Optional<Remedy> retryRemedy() {
@@ -224,8 +236,7 @@ final class UndoPlanner {
         Step undo = items.contains(ConfigItem.UNIT)
                 ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
                 : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));
-        return Plan.of(RepairAction.FIX_MANUALLY, undo)
-                .or(apply.stream().toList());
+        return Plan.of(RepairAction.FIX_MANUALLY, undo).or(apply.stream().toList());
     }
 
     /** Returns the step with which etcd picks up the former settings, if it needs one. */

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.assessment;
 
-import io.etcdagent.daemon.observation.cluster.OsError;
-
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -11,6 +9,7 @@ import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.OsError;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Step;

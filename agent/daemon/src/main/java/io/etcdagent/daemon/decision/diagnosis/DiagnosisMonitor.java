@@ -188,7 +188,8 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                         view.absences().keySet(),
                         cluster.sharedState().disruption().state().getClass(),
                         view.localFault().map(Finding::symptom),
-                        view.localChange().map(change -> List.of(change.clues().items(), change.detail(), change.action()))));
+                        view.localChange()
+                                .map(change -> List.of(change.clues().items(), change.detail(), change.action()))));
     }
 
     /** Returns the parts of the unit's state that a diagnosis depends on. All states of a restart loop count as one. */

@@ -1,11 +1,10 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import java.util.Optional;
-import io.etcdagent.daemon.host.systemd.StartFailure;
-
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.StartFailure;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
 

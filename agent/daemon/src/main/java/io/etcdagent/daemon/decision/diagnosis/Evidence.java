@@ -1,11 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.etcd.settings.Redaction;
-
-import io.etcdagent.daemon.host.systemd.StartFailure;
-
-import io.etcdagent.daemon.observation.cluster.OsError;
-
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.model.Alarm;
@@ -13,7 +7,9 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -24,6 +20,7 @@ import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.OsError;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.Action.Etcdctl;
@@ -179,7 +176,9 @@ record Evidence(
                 .replace("{original}", identity().original().map(Member::label).orElse("another member"))
                 .replace("{unit}", node.unitName())
                 .replace("{difference}", describeInitialClusterDifference())
-                .replace("{command}", log.startFailure().command().map(": "::concat).orElse(""))
+                .replace(
+                        "{command}",
+                        log.startFailure().command().map(": "::concat).orElse(""))
                 .replace("{error}", OsError.toSuffix(ExitEvidence.osError(this)))
                 .replace("{data}", ShellWords.quote(dataDirectory()));
     }
@@ -505,11 +504,14 @@ record Evidence(
                 .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
     }
 
-    /** Met if etcd never ran, because ExecStartPre= has failed or systemd could not set up the execution environment. */
+    /**
+     * Met if etcd never ran, because ExecStartPre= has failed or systemd could not set up the execution environment.
+     */
     ConditionResult unitSetupFailed() {
         // systemd does not name a missing environment file, so the preflight's finding is the better one.
-        boolean lacksResources = unitResult(ServiceResult.RESOURCES).evaluate(this).isMet()
-                && context.preflight().restartBlockers().isEmpty();
+        boolean lacksResources =
+                unitResult(ServiceResult.RESOURCES).evaluate(this).isMet()
+                        && context.preflight().restartBlockers().isEmpty();
         if (log.startFailure().command().isPresent() || lacksResources) {
             return ConditionResult.met(describeUnit());
         }

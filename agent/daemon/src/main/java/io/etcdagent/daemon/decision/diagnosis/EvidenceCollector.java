@@ -1,12 +1,11 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.host.systemd.StartFailure;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;

@@ -1,9 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.OsError;
-import java.nio.file.Path;
-import java.util.stream.Stream;
-
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.InvocationLog.Stage;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
@@ -12,11 +8,14 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.OsError;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /** Conditions on how etcd exited. */
 final class ExitEvidence {
@@ -88,7 +87,9 @@ final class ExitEvidence {
         return exitMessage(evidence).flatMap(OsError::findIn);
     }
 
-    /** Returns the data or WAL directory if etcd's error names it. No path is taken from the log, which is untrusted. */
+    /**
+     * Returns the data or WAL directory if etcd's error names it. No path is taken from the log, which is untrusted.
+     */
     static Optional<Path> directoryInError(Evidence evidence) {
         String message = exitMessage(evidence).orElse("");
         return Stream.concat(

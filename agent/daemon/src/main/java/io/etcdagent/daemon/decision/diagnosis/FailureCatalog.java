@@ -1,12 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import java.util.stream.Collectors;
-import io.etcdagent.daemon.etcd.settings.Redaction;
-import io.etcdagent.daemon.etcd.model.UrlHost;
-
-import io.etcdagent.daemon.observation.cluster.OsError;
-import java.util.stream.Stream;
-
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.unitFailure;
@@ -27,12 +20,15 @@ import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
+import io.etcdagent.daemon.observation.cluster.OsError;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.Thresholds;
@@ -51,6 +47,8 @@ import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The etcd failures that need specific advice. Any other exit is classified by the startup stage that etcd reached (see
@@ -546,7 +544,8 @@ final class FailureCatalog {
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
-                    .describe("etcd exited before opening its data, so the cause is in its settings or on its host{error}.")
+                    .describe(
+                            "etcd exited before opening its data, so the cause is in its settings or on its host{error}.")
                     .nextStep(FailureCatalog::relieveHost)
                     .nextStep("Correct the error shown in the log line", Control.SETTINGS)
                     .thenRetry()
@@ -655,7 +654,8 @@ final class FailureCatalog {
                 .map(url -> ShellWords.quote(UrlHost.of(url)))
                 .distinct()
                 .collect(Collectors.joining(" "));
-        return new Shell("getent hosts " + (hosts.isEmpty() ? "NAME" : hosts));
+        return new Shell("for host in " + (hosts.isEmpty() ? "NAME" : hosts)
+                + "; do getent ahosts $host >/dev/null || echo $host does not resolve; done");
     }
 
     private static Shell contactPeer(Evidence evidence) {
@@ -678,8 +678,10 @@ final class FailureCatalog {
             case READ_ONLY ->
                 List.of(
                         Step.here(
-                                "Make it writable. To see how it is mounted",
-                                new Shell(directory.map(path -> "findmnt -T " + path).orElse("findmnt -O ro"))),
+                                "Make it writable, unless the kernel has logged disk errors. To see how it is mounted",
+                                new Shell(directory
+                                        .map(path -> "findmnt -T " + path)
+                                        .orElse("findmnt -O ro"))),
                         Step.here("If it is read-only for etcd alone, lift that restriction", Control.SETTINGS)
                                 .optional());
             case NO_SPACE, QUOTA_EXCEEDED ->

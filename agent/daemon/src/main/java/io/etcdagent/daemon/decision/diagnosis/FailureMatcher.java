@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.OsError;
-
 import io.etcdagent.daemon.decision.advice.Plan;
 import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.Assessment;
@@ -19,6 +17,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.OsError;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -64,7 +63,9 @@ final class FailureMatcher {
             return evidence.expand(failure.description());
         }
 
-        /** Returns the error of the operating system if this match rests on etcd's exit, and not on its data or unit. */
+        /**
+         * Returns the error of the operating system if this match rests on etcd's exit, and not on its data or unit.
+         */
         Optional<OsError> osError(Evidence evidence) {
             boolean quotesExit = line.isPresent()
                     && failure.severity() == Severity.FATAL
@@ -192,11 +193,10 @@ final class FailureMatcher {
         boolean dataDiagnosed = failures.stream().anyMatch(Match::forbidsStart);
         boolean exitQuoted = !healthy
                 && failures.stream()
-                        .anyMatch(
-                                match -> match.canExplainExit()
-                                        && match.line().isPresent()
-                                        // That line is not etcd's, and the preflight may know more.
-                                        && match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED);
+                        .anyMatch(match -> match.canExplainExit()
+                                && match.line().isPresent()
+                                // That line is not etcd's, and the preflight may know more.
+                                && match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED);
         List<Match> matches = new ArrayList<>(failures);
         if (!healthy
                 && (preflight.has(PreflightFinding.Kind.START_BLOCKED)

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.OsError;
-
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
@@ -31,6 +29,7 @@ import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.OsError;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;

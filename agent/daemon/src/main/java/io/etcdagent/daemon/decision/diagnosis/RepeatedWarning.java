@@ -129,7 +129,9 @@ final class RepeatedWarning {
     private static Finding toFinding(LogLine line, int count, MemberId member) {
         Finding finding = line.startsWith(REJECTION)
                 ? Finding.of(
-                        Symptom.REJECTS_CONNECTIONS, member, new Detail.Rejections(count, Rejection.of(line.message()), findMissingAddress(line)))
+                        Symptom.REJECTS_CONNECTIONS,
+                        member,
+                        new Detail.Rejections(count, Rejection.of(line.message()), findMissingAddress(line)))
                 : Finding.of(Symptom.REPEATED_WARNING, member, new Detail.Count(count));
         return finding.withClues(new Finding.Clues(List.of(), List.of(), Optional.of(EtcdLog.quote(line))));
     }

@@ -1,14 +1,13 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.daemon.observation.cluster.Finding;
-import java.util.List;
-import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-
-import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Control;
-import io.etcdagent.protocol.Step;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.Step;
+import java.util.List;
 
 /**
  * The errors in etcd's settings whose log line says it all. They share one form of diagnosis, and differ only in the ID

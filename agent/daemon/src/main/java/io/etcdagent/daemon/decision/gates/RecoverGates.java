@@ -273,7 +273,8 @@ public final class RecoverGates {
         Set<MemberId> leaders = Set.copyOf(others.leaders().values());
         boolean localIsLeader = others.subject().isPresent()
                 && leaders.equals(Set.of(others.subject().get().id()));
-        if (localIsLeader && others.subject().filter(others.cluster()::isServing).isPresent()) {
+        if (localIsLeader
+                && others.subject().filter(others.cluster()::isServing).isPresent()) {
             // No election is to be expected.
             return fail("This member is the leader.").withCause(GateId.MEMBER_DEAD);
         }

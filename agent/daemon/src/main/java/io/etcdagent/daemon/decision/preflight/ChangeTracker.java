@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.decision.preflight.MemberSetup.Change;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.settings.NextStart;
@@ -12,6 +11,7 @@ import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.RepairAction;
@@ -27,14 +27,16 @@ import org.slf4j.LoggerFactory;
  * Tells how the setup of an unwell member differs from the {@link LastGoodSetup}. Not thread-safe, and blocks on files.
  *
  * <p>A change is reported whenever it was made, and {@link Suspicion} tells the planner what speaks against
- * undoing it. During maintenance, the operator is still editing, so only a new location of the data is reported: it makes
- * intact data look lost.
+ * undoing it. During maintenance, the operator is still editing, so only a new location of the data is reported: it
+ * makes intact data look lost.
  */
 public final class ChangeTracker {
 
     private static final Logger log = LoggerFactory.getLogger(ChangeTracker.class);
 
-    /** How long a new setup must work. By then, the other agents have connected to the member, and published a failure. */
+    /**
+     * How long a new setup must work. By then, the other agents have connected to the member, and published a failure.
+     */
     static final Duration PROBATION = Duration.ofMinutes(1);
 
     /** How often a working setup is read. Only a certificate or a file's owner can change it without a new process. */
@@ -65,7 +67,8 @@ public final class ChangeTracker {
     /**
      * A period in which the member is unwell, and not merely stopped.
      *
-     * @param suspicion that of all changes in this period; empty until the first change or the onset, whichever is first
+     * @param suspicion that of all changes in this period; empty until the first change or the onset, whichever is
+     * first
      */
     private record Trouble(Deadline onset, Optional<Suspicion> suspicion) {
         Trouble afterReading(boolean changed) {
@@ -121,19 +124,21 @@ public final class ChangeTracker {
         }
         return lastReading
                 .flatMap(Reading::finding)
-                .filter(change -> !inMaintenance || change.clues().items().stream().anyMatch(ConfigItem::locatesData));
+                .filter(change ->
+                        !inMaintenance || change.clues().items().stream().anyMatch(ConfigItem::locatesData));
     }
 
     private Reading read(Situation situation, Optional<MemberSetup> proven, ClusterView view, UnitState unit) {
         if (situation.unwell()) {
-            Optional<Finding> finding = lastGood.get().isEmpty() || view.localMember().isEmpty()
-                    ? Optional.empty()
-                    : readNextStart().flatMap(nextStart -> compare(nextStart, view, unit));
+            Optional<Finding> finding =
+                    lastGood.get().isEmpty() || view.localMember().isEmpty()
+                            ? Optional.empty()
+                            : readNextStart().flatMap(nextStart -> compare(nextStart, view, unit));
             trouble = trouble.map(period -> period.afterReading(finding.isPresent()));
             return new Reading(situation, time.after(UNWELL_INTERVAL), Optional.empty(), finding);
         }
-        Optional<MemberSetup> candidate =
-                readNextStart().flatMap(nextStart -> lastGood.offer(readSetup(nextStart, view), proven, nextStart, unit));
+        Optional<MemberSetup> candidate = readNextStart()
+                .flatMap(nextStart -> lastGood.offer(readSetup(nextStart, view), proven, nextStart, unit));
         return new Reading(
                 situation, time.after(candidate.isPresent() ? PROBATION : WELL_INTERVAL), candidate, Optional.empty());
     }
@@ -141,7 +146,8 @@ public final class ChangeTracker {
     /** Returns empty unless all files are readable. What cannot be read would seem to have been removed. */
     private Optional<NextStart> readNextStart() {
         try {
-            return Optional.of(reader.read()).filter(nextStart -> nextStart.unreadableFiles().isEmpty());
+            return Optional.of(reader.read())
+                    .filter(nextStart -> nextStart.unreadableFiles().isEmpty());
         } catch (UnitException e) {
             log.debug("Cannot read what etcd runs with: {}", e.getMessage());
             return Optional.empty();
@@ -157,7 +163,9 @@ public final class ChangeTracker {
                         .filter(running -> nextStart.command().isEtcd())
                         .orElse(nextStart.settings()),
                 view.localId().flatMap(view::status).map(MemberStatus::version).orElse(""),
-                lastGood.get().map(MemberSetup::salt).orElseGet(() -> time.randomUuid().toString()));
+                lastGood.get()
+                        .map(MemberSetup::salt)
+                        .orElseGet(() -> time.randomUuid().toString()));
     }
 
     /** Returns the changes. The finding has the action START if one was undone, but etcd still runs with it. */
@@ -172,7 +180,8 @@ public final class ChangeTracker {
             if (changes.isEmpty()) {
                 return last.map(finding -> finding.withAction(RepairAction.START));
             }
-            List<ConfigItem> applied = last.map(finding -> finding.clues().items()).orElse(List.of());
+            List<ConfigItem> applied =
+                    last.map(finding -> finding.clues().items()).orElse(List.of());
             changes.removeIf(change -> !change.item().isOfEtcd() && !applied.contains(change.item()));
         }
         if (changes.isEmpty()) {

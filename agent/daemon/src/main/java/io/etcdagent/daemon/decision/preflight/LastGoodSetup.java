@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-import java.util.function.Function;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.StateFile;
 import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import io.etcdagent.daemon.etcd.settings.NextStart;
-import java.util.Optional;
-import java.nio.file.Path;
-import io.etcdagent.daemon.observation.cluster.StateFile;
-import io.etcdagent.daemon.host.systemd.UnitState;
 
 /** Keeps the last {@link MemberSetup} with which the local member worked. Not thread-safe, and blocks on files. */
 final class LastGoodSetup {
@@ -46,9 +46,10 @@ final class LastGoodSetup {
             return Optional.empty();
         }
         // A change that awaits a restart has not been tried.
-        MemberSetup tried = good != null && pendingRestart.check(Optional.of(unit)).isPending()
-                ? good.withReloadedFilesOf(current)
-                : current;
+        MemberSetup tried =
+                good != null && pendingRestart.check(Optional.of(unit)).isPending()
+                        ? good.withReloadedFilesOf(current)
+                        : current;
         if (good != null && !proven.equals(Optional.of(tried))) {
             return tried.equals(good) ? Optional.empty() : Optional.of(tried);
         }

@@ -1,10 +1,9 @@
 package io.etcdagent.daemon.host.systemd;
 
-import java.util.Objects;
-
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.StringJoiner;
 import java.util.regex.Matcher;

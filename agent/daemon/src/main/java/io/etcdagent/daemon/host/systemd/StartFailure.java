@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.host.systemd;
 
 import java.util.List;
-import java.util.regex.Matcher;
 import java.util.Optional;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
@@ -20,8 +20,8 @@ public record StartFailure(Optional<String> command, Optional<String> logLine) {
 
     private static final Pattern FAILED_STEP = Pattern.compile("\\S+: Failed (?:at step |to (?:run|spawn) ').*(: .+)");
 
-    private static final Pattern SKIPPED = Pattern.compile(
-            "Dependency failed for |Assertion failed for |\\S+: Job \\S+/start failed with result "
+    private static final Pattern SKIPPED =
+            Pattern.compile("Dependency failed for |Assertion failed for |\\S+: Job \\S+/start failed with result "
                     + "|Condition check resulted in |[^{\"]* skipped(?: because|, unmet condition)");
 
     /**

@@ -1,9 +1,8 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import java.util.Optional;
-
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.protocol.DiagnosisId;
+import java.util.Optional;
 
 /** What a {@link Finding} has measured or identified. Its symptom determines the type. No detail holds free text. */
 public sealed interface Detail {

@@ -428,7 +428,7 @@ public final class RepairPlannerTest {
                         Optional.empty(),
                         Optional.empty(),
                         List.of(),
-                Optional.empty());
+                        Optional.empty());
                 Assessment state = assess.apply(UNIT);
                 Assessment pod = assess.apply(KUBEADM);
                 GatePreview gates =

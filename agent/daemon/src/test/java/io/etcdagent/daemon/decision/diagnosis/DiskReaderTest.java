@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.host.systemd.StartFailure;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -16,6 +14,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.testing.ClusterFixture;

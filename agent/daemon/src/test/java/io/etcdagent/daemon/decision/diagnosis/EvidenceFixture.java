@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
-import io.etcdagent.daemon.host.systemd.StartFailure;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalData;
@@ -17,10 +14,12 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
@@ -281,7 +280,8 @@ public final class EvidenceFixture {
     }
 
     EvidenceFixture changed(Suspicion suspicion, List<ConfigItem> items) {
-        cluster.finding(Finding.of(Symptom.CHANGED, ClusterFixture.id(1), suspicion).withClues(Finding.Clues.of(items)));
+        cluster.finding(
+                Finding.of(Symptom.CHANGED, ClusterFixture.id(1), suspicion).withClues(Finding.Clues.of(items)));
         return this;
     }
 

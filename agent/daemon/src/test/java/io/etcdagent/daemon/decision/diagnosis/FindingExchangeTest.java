@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import java.util.Optional;
-import io.etcdagent.daemon.observation.cluster.OsError;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -13,11 +10,13 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.OsError;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;

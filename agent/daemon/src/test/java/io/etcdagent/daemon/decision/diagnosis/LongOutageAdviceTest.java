@@ -1,16 +1,17 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
-import org.junit.jupiter.params.provider.CsvSource;
-import java.time.Duration;
-import java.util.List;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.protocol.NextStep;
-import org.junit.jupiter.params.ParameterizedTest;
+import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.Test;
-import io.etcdagent.daemon.host.systemd.UnitState;
-import static org.junit.jupiter.api.Assertions.assertEquals;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests when members that run, but serve no reads, are offered a rebuild. */
 final class LongOutageAdviceTest {
@@ -29,12 +30,11 @@ final class LongOutageAdviceTest {
     void plan_soleVoterIsNotReady_offersRebuildAfterSlowStart(int minutes, boolean expected) {
         assertOffersRebuild(
                 expected,
-                EvidenceFixture.down(2, STARTING).cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE)
-                        .removed(2)
-                        .listAge(Duration.ofMinutes(minutes))));
+                EvidenceFixture.down(2, STARTING)
+                        .cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE)
+                                .removed(2)
+                                .listAge(Duration.ofMinutes(minutes))));
     }
-
-    
 
     @Test
     void plan_overloadedMajorityFollowsLeader_offersNoRebuild() {
@@ -46,8 +46,9 @@ final class LongOutageAdviceTest {
 
     @Test
     void plan_suspectChange_keepsRebuild() {
-        EvidenceFixture fixture = EvidenceFixture.down(2, STARTING).cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE).removed(2)
-                        .listAge(Duration.ofHours(1)))
+        EvidenceFixture fixture = EvidenceFixture.down(2, STARTING)
+                .cluster(cluster ->
+                        cluster.unreachable(1, Liveness.ALIVE).removed(2).listAge(Duration.ofHours(1)))
                 .changed(ConfigItem.BINARY);
 
         assertEquals("Undo that change", fixture.steps().get(0).purpose());

@@ -1,26 +1,26 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.testing.ClusterFixture;
-import java.util.Collections;
-import org.junit.jupiter.params.provider.CsvSource;
-import io.etcdagent.daemon.observation.cluster.Detail;
-import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import java.util.List;
-import io.etcdagent.protocol.NextStep;
-import java.util.Optional;
-import org.junit.jupiter.params.ParameterizedTest;
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.provider.ValueSource;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.Detail;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.systemd.Journalctl.Entry;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests that a diagnosis says no less than the line that it rests on, and that only its quotation has free text. */
 final class QuotationTest {
@@ -60,7 +60,9 @@ final class QuotationTest {
         FindingView cause = cause(fixture);
         Assessment state = fixture.assess();
         Finding published = Finding.of(
-                Symptom.DOWN, ClusterFixture.id(1), new Detail.Cause(state.failure().orElseThrow(), state.osError()));
+                Symptom.DOWN,
+                ClusterFixture.id(1),
+                new Detail.Cause(state.failure().orElseThrow(), state.osError()));
 
         assertEquals(attempt + ": " + error, cause.evidence());
         assertTrue(cause.diagnosis().endsWith(error + "."), cause::toString);
@@ -72,12 +74,15 @@ final class QuotationTest {
 
     @Test
     void diagnose_osErrorInClientsText_isIgnored() {
-        assertEquals(Optional.empty(), exitedWith("bad key \\\"read-only file system\\\"").assess().osError());
+        assertEquals(
+                Optional.empty(),
+                exitedWith("bad key \\\"read-only file system\\\"").assess().osError());
     }
 
     @Test
     void diagnose_longError_keepsItsEnd() {
-        assertTrue(String.valueOf(cause(exitedWith("x".repeat(900) + ": cause")).evidence()).endsWith(": cause"));
+        assertTrue(String.valueOf(cause(exitedWith("x".repeat(900) + ": cause")).evidence())
+                .endsWith(": cause"));
     }
 
     @ParameterizedTest
@@ -137,7 +142,8 @@ final class QuotationTest {
                 EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
 
         assertEquals(line, cause(stopped.systemdSays(List.of(), line)).evidence());
-        assertNull(cause(stopped.systemdSays(List.of(), line, "Stopped etcd.service.")).evidence());
+        assertNull(cause(stopped.systemdSays(List.of(), line, "Stopped etcd.service."))
+                .evidence());
     }
 
     @ParameterizedTest
@@ -161,7 +167,8 @@ final class QuotationTest {
                 List.of(ClusterFixture.id(1)),
                 new Detail.Port(2380, /* client= */ false));
 
-        List<NextStep> steps = EvidenceFixture.planFor(ClusterFixture.of(3).finding(rejected).finding(logged));
+        List<NextStep> steps =
+                EvidenceFixture.planFor(ClusterFixture.of(3).finding(rejected).finding(logged));
 
         assertTrue(steps.get(0).text().contains(expected), steps::toString);
         assertFalse(FindingExchange.Entry.of(logged).toString().matches(".*(10\\.0|fd00).*"));
@@ -171,7 +178,7 @@ final class QuotationTest {
     @CsvSource({
         "error validating peerURLs x: member count is unequal, only the list has http://127.0.0.3:2380.",
         "error validating peerURLs x, only the setting has http://***@old:2380;",
-        "failed to resolve URL Host, getent hosts 127.0.0.1 127.0.0.2 old",
+        "failed to resolve URL Host, for host in 127.0.0.1 127.0.0.2 old; do getent",
         "cannot fetch cluster info from peer urls, curl -k http://127.0.0.2:2380/members"
     })
     void diagnose_failedJoin_printsKnownValues(String error, String expected) {

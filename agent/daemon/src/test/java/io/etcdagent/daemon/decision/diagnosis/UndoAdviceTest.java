@@ -1,14 +1,13 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
-import java.util.stream.Stream;
-
-import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.protocol.NextStep;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -45,19 +44,25 @@ final class UndoAdviceTest {
     })
     void plan_possibleRepair_isUndoneOnlyIfErrorConcernsIt(Suspicion suspicion, String items, boolean undone) {
         List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
-                .withLog("2026-11-27 01:00:00.000000 C | etcdmain: open /var/lib/etcd/member/snap/db: permission denied")
-                .changed(suspicion, Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
+                .withLog(
+                        "2026-11-27 01:00:00.000000 C | etcdmain: open /var/lib/etcd/member/snap/db: permission denied")
+                .changed(
+                        suspicion,
+                        Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
                 .steps();
 
         assertEquals(undone, steps.toString().contains("Undo"), steps::toString);
     }
 
     @ParameterizedTest
-    @CsvSource({"ETCD_DATA_DIR, Undo that change", "ETCD_DATA_DIR ETCD_MAX_WALS, Undo the change of the data's location"})
+    @CsvSource({"ETCD_DATA_DIR, Undo that change", "ETCD_DATA_DIR ETCD_MAX_WALS, Undo the change of the data's location"
+    })
     void plan_dataDirectoryChangedDuringTrouble_isUndoneBeforeRecovery(String items, String expected) {
         List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
                 .disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY))
-                .changed(Suspicion.POSSIBLE_REPAIR, Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
+                .changed(
+                        Suspicion.POSSIBLE_REPAIR,
+                        Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
                 .steps();
 
         assertEquals(expected, steps.get(0).purpose());

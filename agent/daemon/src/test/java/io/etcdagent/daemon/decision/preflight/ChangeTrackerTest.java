@@ -1,9 +1,5 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import io.etcdagent.daemon.observation.cluster.Detail;
-import io.etcdagent.daemon.observation.cluster.Finding;
-
-import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
@@ -15,6 +11,9 @@ import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Detail;
+import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
@@ -120,9 +119,7 @@ final class ChangeTrackerTest {
     }
 
     private List<String> check(ClusterView view, ActiveState state) {
-        return find(view, state)
-                .map(finding -> finding.clues().details())
-                .orElse(List.of());
+        return find(view, state).map(finding -> finding.clues().details()).orElse(List.of());
     }
 
     private void restartWith(String name, String value) {
@@ -262,8 +259,11 @@ final class ChangeTrackerTest {
                 2,
                 check(cluster.version(2, "3.9.0").cluster(), ActiveState.FAILED).size());
         assertEquals(Suspicion.SUSPECT, suspicion(cluster.cluster()));
-        assertEquals(Suspicion.IRREVERSIBLE, suspicion(cluster.version(3, "3.9.0").cluster()));
-        assertEquals(Suspicion.IRREVERSIBLE, suspicion(cluster.unreachable(2).unreachable(3).cluster()));
+        assertEquals(
+                Suspicion.IRREVERSIBLE, suspicion(cluster.version(3, "3.9.0").cluster()));
+        assertEquals(
+                Suspicion.IRREVERSIBLE,
+                suspicion(cluster.unreachable(2).unreachable(3).cluster()));
     }
 
     @Test
