@@ -351,7 +351,7 @@ class AdviceSimulationTest {
         assertRepaired(2, cluster -> {
             SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
             cluster.run(cluster.host2, "leave", Outcome.SUCCEEDED);
-            cluster.shell.health(cluster.host1).orElseThrow();
+            assertTrue(cluster.shell.health(cluster.host1).isPresent());
             if (changed) {
                 cluster.host1.changeSettings(settings -> settings.withToken("other"));
             }
