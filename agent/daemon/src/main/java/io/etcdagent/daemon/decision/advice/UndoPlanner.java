@@ -24,6 +24,7 @@ import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
@@ -188,6 +189,7 @@ final class UndoPlanner {
      */
     private boolean isLastResort(Step step) {
         return step.condition() == Condition.QUORUM_LOST
+                || step.place().equals(Place.WHOLE_CLUSTER)
                 || (step.condition() == Condition.LOSS_ACCEPTED
                         && state.uniqueWrites().level() != Level.CERTAIN);
     }

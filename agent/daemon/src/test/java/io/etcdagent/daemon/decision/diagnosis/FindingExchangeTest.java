@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
@@ -60,6 +61,9 @@ class FindingExchangeTest {
                     "Put-NotFound",
                     new Detail.FailedRequests(20, new RequestFailure("Put", "NotFound"))));
 
+    /** A detail that only the planner of the same host reads. */
+    private static final Sample LOCAL = new Sample(Symptom.CHANGED, 0, "", Detail.Suspicion.IRREVERSIBLE);
+
     static final List<Sample> FORGED = List.of(
             new Sample(Symptom.DOWN, 7, "added-later", new Detail.None()),
             new Sample(Symptom.DOWN, 999, "wiped", new Detail.Cause(DiagnosisId.WIPED)),
@@ -74,7 +78,16 @@ class FindingExchangeTest {
     void samples_coverEveryDetail() {
         assertEquals(
                 Set.of(Detail.class.getPermittedSubclasses()),
-                GENUINE.stream().map(sample -> sample.detail().getClass()).collect(Collectors.toSet()));
+                Stream.concat(GENUINE.stream(), Stream.of(LOCAL))
+                        .map(sample -> sample.detail().getClass())
+                        .collect(Collectors.toSet()));
+    }
+
+    @Test
+    void entry_localDetail_isNotPublished() {
+        assertEquals(
+                Entry.of(Finding.of(LOCAL.symptom(), MEMBER)),
+                Entry.of(Finding.of(LOCAL.symptom(), MEMBER, LOCAL.detail())));
     }
 
     @ParameterizedTest
