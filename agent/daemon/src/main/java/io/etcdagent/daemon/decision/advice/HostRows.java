@@ -118,7 +118,7 @@ final class HostRows extends Rows {
                     ? await()
                     : startUnlessRestored(startUnit("To start etcd"));
         }
-        // The agent operates only on a member that it has seen.
+        // The agent operates only on a member whose ID it knows.
         return startUnlessRestored(
                 state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
     }

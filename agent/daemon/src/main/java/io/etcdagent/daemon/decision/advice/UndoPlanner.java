@@ -51,7 +51,7 @@ final class UndoPlanner {
     }
 
     /**
-     * Returns the plan, or empty if no change could explain the trouble.
+     * Returns the plan, or empty if no change could explain the failure.
      *
      * @param otherwise the plan for the case that the change was intended
      */
@@ -97,7 +97,7 @@ final class UndoPlanner {
     }
 
     /**
-     * Returns whether the change followed the trouble, and neither etcd's error nor the state of the data points to it.
+     * Returns whether the change followed the failure, and neither etcd's error nor the state of the data points to it.
      */
     private boolean mayBeRepair() {
         return change.detail() == Suspicion.POSSIBLE_REPAIR

@@ -99,7 +99,7 @@ final class ExitEvidence {
                 .findFirst();
     }
 
-    /** Returns etcd's last words. Unlike {@link #exitLine}, it includes a bare message while systemd restarts etcd. */
+    /** Returns etcd's last error. Unlike {@link #exitLine}, it includes a bare message while systemd restarts etcd. */
     private static Optional<String> exitMessage(Evidence evidence) {
         return evidence.invocationLog().exitReport().stream()
                 .reduce((first, second) -> second)

@@ -44,7 +44,7 @@ public final class ChangeTracker {
 
     private static final Duration UNWELL_INTERVAL = Duration.ofSeconds(20);
 
-    /** How long trouble must last before a later change may be a repair. A stop for an edit takes less. */
+    /** How long an incident must last before a later change may be a repair. A stop for an edit takes less. */
     static final Duration ONSET = Duration.ofSeconds(10);
 
     /** How many changes are described. More would not fit on a screen. */
@@ -70,12 +70,12 @@ public final class ChangeTracker {
      * @param suspicion that of all changes in this period; empty until the first change or the onset, whichever is
      * first
      */
-    private record Trouble(Deadline onset, Optional<Suspicion> suspicion) {
-        Trouble afterReading(boolean changed) {
+    private record Incident(Deadline onset, Optional<Suspicion> suspicion) {
+        Incident afterReading(boolean changed) {
             if (suspicion.isPresent() || (!changed && !onset.isExpired())) {
                 return this;
             }
-            return new Trouble(onset, Optional.of(changed ? Suspicion.SUSPECT : Suspicion.POSSIBLE_REPAIR));
+            return new Incident(onset, Optional.of(changed ? Suspicion.SUSPECT : Suspicion.POSSIBLE_REPAIR));
         }
     }
 
@@ -84,7 +84,7 @@ public final class ChangeTracker {
     private final LastGoodSetup lastGood;
     private final Time time;
 
-    private Optional<Trouble> trouble = Optional.empty();
+    private Optional<Incident> incident = Optional.empty();
     private Optional<Reading> lastReading = Optional.empty();
 
     /** Loads the last good setup from the state directory. */
@@ -108,14 +108,14 @@ public final class ChangeTracker {
         boolean stopped = inMaintenance
                 || unit.activeState() == ActiveState.INACTIVE
                 || unit.activeState() == ActiveState.DEACTIVATING;
-        if (!unwell || (stopped && trouble.flatMap(Trouble::suspicion).isEmpty())) {
-            trouble = Optional.empty();
-        } else if (trouble.isEmpty()) {
-            trouble = Optional.of(new Trouble(time.after(ONSET), Optional.empty()));
+        if (!unwell || (stopped && incident.flatMap(Incident::suspicion).isEmpty())) {
+            incident = Optional.empty();
+        } else if (incident.isEmpty()) {
+            incident = Optional.of(new Incident(time.after(ONSET), Optional.empty()));
         }
         Situation situation = new Situation(
                 unwell,
-                trouble.isPresent() && trouble.get().onset().isExpired(),
+                incident.isPresent() && incident.get().onset().isExpired(),
                 inMaintenance,
                 unit.isInRestartLoop() ? Optional.empty() : unit.invocationId());
         Optional<Reading> valid = lastReading.filter(last -> last.situation().equals(situation));
@@ -134,7 +134,7 @@ public final class ChangeTracker {
                     lastGood.get().isEmpty() || view.localMember().isEmpty()
                             ? Optional.empty()
                             : readNextStart().flatMap(nextStart -> compare(nextStart, view, unit));
-            trouble = trouble.map(period -> period.afterReading(finding.isPresent()));
+            incident = incident.map(period -> period.afterReading(finding.isPresent()));
             return new Reading(situation, time.after(UNWELL_INTERVAL), Optional.empty(), finding);
         }
         Optional<MemberSetup> candidate = readNextStart()
@@ -187,7 +187,7 @@ public final class ChangeTracker {
         if (changes.isEmpty()) {
             return Optional.empty();
         }
-        Suspicion suspicion = trouble.flatMap(Trouble::suspicion).orElse(Suspicion.SUSPECT);
+        Suspicion suspicion = incident.flatMap(Incident::suspicion).orElse(Suspicion.SUSPECT);
         if (!canGoBack(good, setup, nextStart, view)) {
             // A move of the data can be undone by itself, and must be before that data is given up as lost.
             if (items(changes).stream().anyMatch(ConfigItem::locatesData)) {
