@@ -190,8 +190,33 @@ scenario_incident_suspended_process() {
 
 # etcd-io/etcd#13859, #2847
 scenario_incident_no_file_descriptors() {
-    assert limit_files host3 151 && names_cause host1 'etcd on host3 is out of file descriptors' && expected_status=5 run_printed_step host1 &&
-        assert output_contains LimitNOFILE && assert limit_files host3 4096 && ends_incident
+    assert limit_files host3 151 && names_cause host1 'etcd on host3 is out of file descriptors' &&
+        assert output_contains LimitNOFILE && run_printed_step host1 && assert limit_files host3 4096 && ends_incident
+}
+
+# etcd-io/etcd#2928, #1959. The kernel completes the TCP handshakes, but etcd accepts no more clients.
+scenario_incident_connection_leak() {
+    local name
+    assert make_leader host1 && assert add_drop_in host3 etcd.service '[Service]' LimitNOFILE=512 &&
+        assert exits_with 0 ctl host3 restart --settle 0 && start_fault hold_connections host3 400 || return 1
+    for name in host1 host3; do
+        names_cause "$name" 'degraded: etcd on host3 is out of file descriptors' && assert output_lacks firewall || return 1
+    done
+    assert exits_with 1 ctl host3 diagnose && assert output_contains 'PROBLEM open-files' &&
+        run_printed_step host1 && assert grep -qE '4[0-9]{2} .*10\.77\.0\.1\b' <<<"$output" && stop_fault && ends_incident &&
+        assert remove_drop_ins host3 etcd.service && assert exits_with 0 ctl host3 restart --settle 0
+}
+
+# etcd-io/etcd#13044, #8268. The connections of host3 leave from an address that its certificate lacks.
+scenario_incident_second_address() {
+    assert make_leader host1 && assert on_host host3 sh -ec 'ip address add 10.77.0.103/24 dev eth0
+            ip route add 10.77.0.0/25 dev eth0 src 10.77.0.103; systemctl restart --no-block etcd' &&
+        mentions host1 'degraded: The certificate of host3 is rejected.* come from 10.77.0.103.* NAME .*Next: check that 10.77.0.103' &&
+        assert output_lacks firewall &&
+        assert sign_certificate member-host3 "DNS:host3,DNS:localhost,IP:$(host_address host3),IP:10.77.0.103,IP:127.0.0.1" 30 &&
+        assert copy_certificate host3 host3 && ends_incident &&
+        assert on_host host3 sh -ec 'systemctl stop etcd-agent etcd; ip address del 10.77.0.103/24 dev eth0; systemctl start etcd etcd-agent' &&
+        ends_incident
 }
 
 # A restart applies a listen address that the peers do not use. The member would serve through its own connections.
@@ -271,6 +296,14 @@ etcd_pid() { ip netns pids "ea-$run_id-$1" | xargs ps -o pid=,comm= -p | awk '$2
 
 # limit_files HOST COUNT: etcd reserves 150 descriptors for itself.
 limit_files() { on_host "$1" setpriv --reuid etcd --regid etcd --clear-groups prlimit --pid "$(main_pid "$1" etcd)" --nofile="$2:"; }
+
+# hold_connections HOST COUNT: opens connections to the client port, and never closes them.
+hold_connections() {
+    exec ip netns exec "$bridge_netns" python3 -c '
+import signal, socket, sys
+held = [socket.create_connection((sys.argv[1], 2379)) for _ in range(int(sys.argv[2]))]
+signal.pause()' "$(host_address "$1")" "$2"
+}
 
 heap_bytes() {
     run_on_bridge curl -s "http://$(host_address "$1"):2381/metrics" |

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.observation.cluster.Symptom;
+
+import io.etcdagent.daemon.observation.monitor.Verdicts.Diagnosis;
 import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
@@ -74,7 +77,7 @@ public record HealthReports(
         RolloutView rollout = rollouts.active().orElse(null);
 
         List<Reason> nodeReasons = new ArrayList<>();
-        Optional<Reason> diagnosis = diagnosed.flatMap(HealthReports::toReason);
+        Optional<Diagnosis> diagnosis = diagnosed.flatMap(HealthReports::toDiagnosis);
         // The diagnosis then says what keeps the agent out.
         boolean shutOut = diagnosis.isPresent() && view.quorum() == Quorum.UNKNOWN;
         problems.forEach(problem -> nodeReasons.add(
@@ -93,8 +96,7 @@ public record HealthReports(
                                                         .map(stored -> stored.disruption()
                                                                 .memberId())
                                                         .toList())),
-                                nodeReasons,
-                                diagnosis,
+                                nodeReasons, diagnosis, suspectsChange(observation, diagnosed),
                                 rollout != null
                                         && rollout.kind() == RolloutKind.UPGRADE
                                         && rollout.state() == RolloutState.RUNNING));
@@ -118,12 +120,9 @@ public record HealthReports(
         }
         List<NextStep> steps =
                 new ArrayList<>(nextSteps(report, plan(observation, report, diagnosed), remedies, findings, rollout));
-        // A plan includes what the preflight has found.
-        boolean planned = !steps.isEmpty();
-        critical.stream()
-                .filter(check -> !(planned && check.id().equals(CheckView.PREFLIGHT)))
-                .flatMap(check -> check.steps().stream())
-                .forEach(step -> steps.add(step.optional()));
+        if (steps.isEmpty()) {
+            critical.stream().flatMap(check -> check.steps().stream()).forEach(step -> steps.add(step.optional()));
+        }
         steps.addAll(stepsOf(pending));
         return new HealthReport(
                 report.verdict(),
@@ -146,15 +145,15 @@ public record HealthReports(
                 steps);
     }
 
-    private static Optional<Reason> toReason(Recommendation diagnosed) {
+    private static Optional<Diagnosis> toDiagnosis(Recommendation diagnosed) {
         Assessment assessment = diagnosed.assessment();
         return diagnosed
                 .localCause()
-                .map(cause -> Reason.problem(ReasonKind.DIAGNOSIS, assessment.cause())
+                .map(cause -> new Diagnosis(cause, Reason.problem(ReasonKind.DIAGNOSIS, assessment.cause())
                         .about(assessment.member().stream()
                                 .map(member -> member.id().hex())
                                 .toList())
-                        .withLogLine(assessment.logLine().orElse(null)));
+                        .withLogLine(assessment.logLine().orElse(null))));
     }
 
     private List<MemberFinding> findings(ClusterView view) {
@@ -202,14 +201,16 @@ public record HealthReports(
 
     private List<NextStep> plan(
             HealthObservation observation, HealthReport report, Optional<Recommendation> diagnosed) {
-        if (diagnosed.isPresent()) {
-            return diagnosed.get().nextSteps();
-        }
-        return report.verdict() == Verdict.HEALTHY
-                ? List.of()
-                : diagnoses
-                        .recommend(observation, operations.intent(), Optional.empty())
-                        .nextSteps();
+        return diagnosed.isEmpty() && report.verdict() == Verdict.HEALTHY ? List.of() : recommend(observation, diagnosed).nextSteps();
+    }
+
+    private boolean suspectsChange(HealthObservation observation, Optional<Recommendation> diagnosed) {
+        return observation.cluster().findings().stream().anyMatch(finding -> finding.symptom() == Symptom.CHANGED)
+                && recommend(observation, diagnosed).plan().suspectsChange();
+    }
+
+    private Recommendation recommend(HealthObservation observation, Optional<Recommendation> diagnosed) {
+        return diagnosed.orElseGet(() -> diagnoses.recommend(observation, operations.intent(), Optional.empty()));
     }
 
     /** Selects the next steps. Unless the report is stale, the plan for etcd takes precedence over all others. */
@@ -235,7 +236,7 @@ public record HealthReports(
             return List.of(NextStep.here("To see the rollout", Show.ROLLOUT));
         }
         return findings.stream()
-                .filter(finding -> finding.warning() && !finding.next().isEmpty())
+                .filter(finding -> report.verdict() == Verdict.HEALTHY && !finding.next().isEmpty())
                 .findFirst()
                 .map(MemberFinding::next)
                 .orElse(List.of());

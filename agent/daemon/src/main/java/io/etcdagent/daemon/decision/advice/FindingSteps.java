@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.observation.cluster.Symptom;
+
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -152,7 +154,8 @@ public final class FindingSteps {
                         Step.here(
                                 "Correct DNS or /etc/hosts. To test the result",
                                 new Shell("getent hosts " + peerHosts()))));
-            case UNREACHABLE, REFUSED, NO_RESPONSE -> openPort();
+            case UNREACHABLE, REFUSED -> openPort();
+            case NO_RESPONSE -> List.of(there("TCP connects, but etcd does not answer. To read its log", Control.LOG));
             case ETCD_CANNOT_CONNECT -> restartIfCutOff(there("To read etcd's own error", Control.LOG));
             case DISCONNECTED ->
                 List.of(
@@ -187,7 +190,8 @@ public final class FindingSteps {
             case ELECTIONS ->
                 List.of(Step.manual("Check the network, and that election-timeout is ten round trips or more"));
             case MEMORY -> List.of(there("Raise the limit or reduce the load. To see the limit", Control.MEMORY_LIMIT));
-            case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
+            case OPEN_FILES -> Thresholds.freeFileDescriptors(cluster.find(finding.member()), supervisor).stream().map(this::there).toList();
+            case DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
                 finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
         };
     }
@@ -276,11 +280,7 @@ public final class FindingSteps {
     }
 
     private List<Step> openPort() {
-        String cause = switch (finding.symptom()) {
-            case REFUSED -> ", and check that etcd listens there";
-            case NO_RESPONSE -> ", and check the MTU";
-            default -> "";
-        };
+        String cause = finding.symptom() == Symptom.REFUSED ? ", and check that etcd listens there" : "";
         List<MemberId> ends = Stream.concat(Stream.of(finding.member()), finding.peers().stream())
                 .distinct()
                 .toList();

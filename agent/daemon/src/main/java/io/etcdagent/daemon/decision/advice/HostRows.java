@@ -74,7 +74,9 @@ final class HostRows extends Rows {
     }
 
     Plan fixLocalFault() {
-        return fix(state.cluster().localFault().orElseThrow());
+        // Another agent may have better evidence than this one's failed probe.
+        Finding fault = state.cluster().localFault().orElseThrow();
+        return fix(firstProblem().filter(first -> first.rank(target).compareTo(fault.rank(target)) < 0 && first.explains(fault, target)).orElse(fault));
     }
 
     Plan fixSlowLeader() {

@@ -70,7 +70,7 @@ final class PeerRows extends Rows {
                                     member.id())))
                     .unlessRefusedBy(gates.remove(member));
         }
-        return findCause(member)
+        return findCause(List.of(member))
                 .map(this::fix)
                 .orElseGet(() -> askHosts("To finish the join of " + member.label(), List.of(member)))
                 .or(remove("If its host is lost or was never set up", member, Condition.HOST_LOST));
@@ -85,11 +85,9 @@ final class PeerRows extends Rows {
     /** Plans the repair of the other members. A removal is offered only after a long absence, or during NOSPACE. */
     Plan repairOthers() {
         List<Member> unexplained = unhealthyOthers().stream()
-                .filter(member -> findCause(member).isEmpty())
+                .filter(member -> findCause(List.of(member)).isEmpty())
                 .toList();
-        Plan plan = unhealthyOthers().stream()
-                .flatMap(member -> findCause(member).stream())
-                .findFirst()
+        Plan plan = findCause(unhealthyOthers())
                 .map(this::fix)
                 .map(fix -> unexplained.isEmpty()
                         ? fix

@@ -17,19 +17,24 @@ import java.util.stream.Stream;
  *     for a fault of the host may precede them
  * @param refusals the gates that would refuse the action. The planner passes over such a plan, and never returns one
  * @param obstacle the gate that stands in the way of every repair, whose own steps follow those of the plan
+ * @param suspectsChange whether its first step is about a change since a member last worked
  */
-public record Plan(RepairAction action, List<Step> steps, List<GateView> refusals, Optional<GateView> obstacle) {
+public record Plan(RepairAction action, List<Step> steps, List<GateView> refusals, Optional<GateView> obstacle, boolean suspectsChange) {
 
     static Plan of(RepairAction action, Step... steps) {
         return of(action, List.of(steps));
     }
 
     static Plan of(RepairAction action, List<Step> steps) {
-        return new Plan(action, steps, List.of(), Optional.empty());
+        return new Plan(action, steps, List.of(), Optional.empty(), /* suspectsChange= */ false);
     }
 
     Plan unlessRefusedBy(List<GateView> gates) {
-        return new Plan(action, steps, gates, obstacle);
+        return new Plan(action, steps, gates, obstacle, suspectsChange);
+    }
+
+    Plan suspectingChange() {
+        return new Plan(action, steps, refusals, obstacle, /* suspectsChange= */ true);
     }
 
     Plan or(Step alternative) {
@@ -41,12 +46,12 @@ public record Plan(RepairAction action, List<Step> steps, List<GateView> refusal
     }
 
     Plan withSteps(List<Step> newSteps) {
-        return new Plan(action, newSteps, refusals, obstacle);
+        return new Plan(action, newSteps, refusals, obstacle, suspectsChange);
     }
 
     /** Returns this plan, followed by the steps of another one. */
     Plan before(Plan next) {
-        return new Plan(action, steps, refusals, next.obstacle).or(next.steps);
+        return new Plan(action, steps, refusals, next.obstacle, suspectsChange).or(next.steps);
     }
 
     /** Returns the steps for the operator. A gate's step that only leads back to this plan is left out. */

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.observation.cluster.Finding;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -116,11 +118,16 @@ final class QuorumRows extends Rows {
                             + silent.get(0).peerUrls().get(0)
                             + " leads to this host. If that is intended, start its etcd"));
         }
+        Optional<Finding> cause = target.isQuorumLossExplained() ? findCause(otherVoters()) : Optional.empty();
+        if (cause.isPresent()) {
+            Plan fix = fix(cause.get());
+            return silent.isEmpty() ? fix : fix.or(Step.FIND_CAUSE.on(hosts(silent)).optional());
+        }
         List<Member> missing = silent.stream()
                 .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
                 .toList();
         Step first = missing.isEmpty()
-                ? Step.manual("Check the network, the firewalls and the certificates between the peer ports")
+                ? Step.here("The members run, but the cause was not found. To read etcd's log", Control.LOG)
                 : bringBack(hosts(missing));
         return silent.isEmpty()
                 ? Plan.of(RepairAction.FIX_MANUALLY, first)

@@ -144,7 +144,7 @@ public final class RepairPlanner {
         if (!WITHOUT_UNDO.contains(selection.row())) {
             Optional<Plan> undo = UndoPlanner.plan(state, gates, plan);
             if (undo.isPresent()) {
-                return undo.get();
+                return undo.get().suspectingChange();
             }
         }
         return state.examined() && planner.host.hasRemedy(Urgency.BEFORE_RETRY) && selection.row() != Row.AGENT_REJECTED
@@ -174,6 +174,6 @@ public final class RepairPlanner {
         GateView gate = refusals.get(0);
         String remedy = gate.remedy() == null ? "" : " " + gate.remedy();
         Step explanation = Step.manual("No command can repair this yet. " + gate.evidence() + remedy);
-        return new Plan(RepairAction.FIX_MANUALLY, List.of(explanation), List.of(), Optional.of(gate));
+        return new Plan(RepairAction.FIX_MANUALLY, List.of(explanation), List.of(), Optional.of(gate), /* suspectsChange= */ false);
     }
 }

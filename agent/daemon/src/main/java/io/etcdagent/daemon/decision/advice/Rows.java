@@ -61,7 +61,7 @@ abstract class Rows {
     }
 
     /**
-     * Plans the remedy for a symptom, or for a change on the host at the other end, which outranks it. That host has a
+     * Plans the remedy for a symptom, or for a change on the host at the other end, if that could explain it. That host has a
      * plan of its own, unless it points here.
      */
     Plan fix(Finding symptom) {
@@ -69,20 +69,19 @@ abstract class Rows {
                 .filter(other ->
                         other.symptom() == Symptom.CHANGED && other.isReported() && symptom.involves(other.member()))
                 .filter(other -> target.localChange().isEmpty() && symptom.action() == RepairAction.NONE)
-                .findFirst()
-                .orElse(symptom);
+                .filter(other -> other.couldExplain(symptom.id())).findFirst().orElse(symptom);
         boolean elsewhere = finding.symptom() == Symptom.DOWN
                 || finding.symptom() == Symptom.CHANGED
                 || finding.symptom() == Symptom.DIVERGED;
-        return Plan.of(
-                elsewhere ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
+        Plan plan = Plan.of(elsewhere ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
                 FindingSteps.of(
                         finding, state.cluster(), supervisor, state.host().config()));
-    }
+ return finding.symptom() == Symptom.CHANGED ? plan.suspectingChange() : plan; }
 
-    Optional<Finding> findCause(Member member) {
+    /** Returns the first finding in rank that explains why one of the members is unhealthy. */
+    Optional<Finding> findCause(List<Member> members) {
         return target.findings().stream()
-                .filter(finding -> finding.explainsOutageOf(member, target))
+                .filter(finding -> members.stream().anyMatch(member -> finding.explainsOutageOf(member, target)))
                 .findFirst();
     }
 

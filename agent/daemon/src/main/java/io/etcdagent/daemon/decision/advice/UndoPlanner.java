@@ -81,20 +81,11 @@ final class UndoPlanner {
         // After a move, the former directory has older data.
         return !untried
                 && !movesData()
-                && state.failure().map(this::couldExplain).orElse(true)
+                && state.failure().or(() -> cluster.localFault().map(Finding::id)).map(change::couldExplain).orElse(true)
                 && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
     }
 
-    /** Returns false for a fault of the host that has nothing to do with what was changed. */
-    private boolean couldExplain(DiagnosisId failure) {
-        List<ConfigItem> items = change.clues().items();
-        return switch (failure) {
-            case DATA_UNREADABLE, DATABASE_LOCKED -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
-            case DISK_FULL, DISK_FAILING, PORT_IN_USE, ADDRESS_NOT_AVAILABLE, KILLED ->
-                !items.stream().allMatch(ConfigItem::isReloaded);
-            default -> true;
-        };
-    }
+    
 
     /**
      * Returns whether the change followed the failure, and neither etcd's error nor the state of the data points to it.

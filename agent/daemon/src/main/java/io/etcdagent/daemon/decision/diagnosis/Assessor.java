@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.Rank;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Host;
@@ -48,7 +50,7 @@ final class Assessor {
     /**
      * Returns the assessment.
      *
-     * @param matches the failures, cause first
+     * @param matches the failures, in the order of their rank
      * @param examined whether the evidence includes etcd's data and log
      */
     static Assessment assess(Evidence evidence, List<Match> matches, boolean examined) {
@@ -56,6 +58,7 @@ final class Assessor {
         Context context = evidence.context();
         Data data = assessor.data();
         Membership membership = assessor.membership(data);
+        Optional<Match> cause = assessor.cause();
         return new Assessment(
                 new Host(
                         evidence.node(),
@@ -79,17 +82,22 @@ final class Assessor {
                 context.disruption(),
                 context.refusingPeers(),
                 context.peerUrlTaken(),
-                matches.isEmpty()
-                        ? evidence.notServing().message()
-                        : matches.get(0).describe(evidence),
-                matches.stream()
-                        .findFirst()
+                cause.map(match -> match.describe(evidence)).orElseGet(() -> evidence.notServing().message()),
+                cause
                         .map(Match::failure)
                         .filter(failure -> failure.kind() != Failure.Kind.FINDING)
                         .map(Failure::id),
-                matches.stream().findFirst().flatMap(Match::line),
+                cause.flatMap(Match::line),
                 assessor.settingsInError(data),
-                matches.stream().findFirst().flatMap(match -> match.osError(evidence)));
+                cause.flatMap(match -> match.osError(evidence)));
+    }
+
+    /** Returns the first match that keeps the local member from serving, or else the first of all. */
+    private Optional<Match> cause() {
+        return matches.stream()
+                .filter(match -> match.local() && match.rank().harm() == Rank.Harm.OUTAGE)
+                .findFirst()
+                .or(() -> matches.stream().findFirst());
     }
 
     /** Returns the settings that etcd's error concerns. The preflight names them where etcd does not. */
@@ -301,6 +309,6 @@ final class Assessor {
         // A stopped member is started even if the agent cannot query the others.
         boolean measured =
                 match.proven() && (match.failure().severity() == Severity.FATAL || !evidence.isUnitInactive());
-        return severe && (measured || match.equals(matches.get(0))) ? Urgency.BLOCKING : Urgency.MINOR;
+        return severe && (measured || cause().equals(Optional.of(match))) ? Urgency.BLOCKING : Urgency.MINOR;
     }
 }

@@ -51,16 +51,14 @@ record Failure(
         advice = List.copyOf(advice);
     }
 
-    /** The impact of a failure, most severe first. The most severe finding is reported as the cause. */
+    /** The impact of a failure, most severe first.  */
     enum Severity {
         /** etcd cannot or must not run. */
         FATAL,
         /** etcd is down although it could run, or it runs but cannot participate in the cluster. */
         BLOCKING,
         /** etcd works, but some requests are rejected or a failure is imminent. */
-        DEGRADED,
-        /** etcd works, but the finding deserves attention. */
-        HINT
+        DEGRADED
     }
 
     /** Determines whether other findings make a failure redundant. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.Rank;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.unitFailure;
@@ -55,8 +56,8 @@ import java.util.stream.Stream;
  * {@link InvocationLog}), so an error needs no entry if quoting its log line is sufficient. {@link Failure} documents
  * the parts of an entry. The test resource {@code log-samples.txt} contains matching lines from each etcd version.
  *
- * <p>The order matters: a log line belongs to the first entry that matches it, and the first of several equally severe
- * failures is reported as the cause.
+ * <p>The order matters: a log line belongs to the first entry that matches it, and the first of several failures of equal
+ * {@link Rank} is reported as the cause.
  */
 final class FailureCatalog {
 
@@ -425,7 +426,7 @@ final class FailureCatalog {
                     .logPatterns("could not retrieve cluster information from the given (?i:urls)")
                     .describe("{member} cannot join because none of its peers is reachable.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
-                    .nextStep(Step.here("Check the firewall. To check the peers", Show.CAUSE)
+                    .nextStep(Step.here("To check the peers", Show.CAUSE)
                             .on(Place.OTHER_HOSTS))
                     .nextStep("Test the connection from this host", FailureCatalog::contactPeer)
                     .nextStep("Read etcd's log", Control.LOG)
@@ -490,7 +491,7 @@ final class FailureCatalog {
                     .explain(
                             "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
                     .nextStep("Check etcd's log, and wait if the member is making progress", Control.LOG)
-                    .manualStep("Check the disk, and the firewall rules for the peer port.")
+                    
                     .thenRetry()
                     .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_QUORUM, BLOCKING)

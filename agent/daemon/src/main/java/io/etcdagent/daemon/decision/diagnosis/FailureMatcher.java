@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.Rank;
+
+import io.etcdagent.daemon.observation.cluster.Rank.Harm;
+import io.etcdagent.daemon.observation.cluster.Rank.Basis;
 import io.etcdagent.daemon.decision.advice.Plan;
 import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.Assessment;
@@ -33,7 +37,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * Matches the evidence against the {@link FailureCatalog}, and orders the matches so that the cause comes first. It
+ * Matches the evidence against the {@link FailureCatalog}, and orders the matches by their {@link Rank}. It
  * then asks {@link Assessor} for the assessment and {@link RepairPlanner} for the plan. Performs no I/O.
  */
 final class FailureMatcher {
@@ -43,8 +47,21 @@ final class FailureMatcher {
      *
      * @param line the truncated log line that indicates the failure
      * @param results the results of the proof if {@code proven}, otherwise those of the preconditions
+     * @param local whether it could keep the local member from serving, rather than another one or all of them
      */
-    record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
+    record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven, Rank rank, boolean local) {
+        /** Creates the match of a catalog entry or the preflight. A log line alone is no proof. */
+        Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
+            this(failure, line, results, proven,
+                    Rank.of(failure.id(), failure.severity() == Severity.DEGRADED ? Harm.IMPAIRMENT : Harm.OUTAGE)
+                            .atBest(proven ? Basis.PROVEN : Basis.STATED),
+                    !Recommendation.isAboutCluster(failure.id()));
+        }
+
+        private Match withHarm(Harm harm) {
+            return new Match(failure, line, results, proven, new Rank(harm, rank.basis()), local);
+        }
+
 
         /**
          * Returns whether this match rules out a start. A log line alone is not always enough, because the line may
@@ -82,6 +99,11 @@ final class FailureMatcher {
             };
         }
     }
+
+    /** Within a rank, what ends etcd comes first, and a line that it has merely logged, perhaps long ago, last. */
+    private static final Comparator<Match> ORDER = Comparator.comparing(Match::rank)
+            .thenComparing(match -> match.failure().severity() != Severity.FATAL)
+            .thenComparing(match -> match.failure().severity() != Severity.FATAL && !match.proven());
 
     private FailureMatcher() {}
 
@@ -139,9 +161,23 @@ final class FailureMatcher {
         }
         List<Match> relevantMatches = matches.stream()
                 .filter(match -> !isRedundant(match, matches, evidence))
-                .sorted(Comparator.comparing(match -> match.failure().severity()))
+                .map(match -> isConsequence(match, matches, evidence) ? match.withHarm(Harm.IMPAIRMENT) : match)
                 .toList();
-        return withFindings(withPreflight(relevantMatches, evidence), evidence);
+        return withFindings(withPreflight(relevantMatches, evidence), evidence).stream().sorted(ORDER).toList();
+    }
+
+    /**
+     * Returns whether another cause accounts for a failure. A member that has lost its data tries to bootstrap, and
+     * its objections to the initial settings end with its replacement.
+     */
+    private static boolean isConsequence(Match candidate, List<Match> matches, Evidence evidence) {
+        if (candidate.failure().id() == DiagnosisId.NO_QUORUM) {
+            return evidence.cluster().isQuorumLossExplained();
+        }
+        return candidate.local()
+                && !candidate.failure().retry()
+                && matches.subList(0, matches.indexOf(candidate)).stream()
+                        .anyMatch(earlier -> earlier.failure().id() == DiagnosisId.WIPED);
     }
 
     private static boolean isContradicted(Failure failure, List<ConditionResult> preconditions, Evidence evidence) {
@@ -163,24 +199,15 @@ final class FailureMatcher {
         List<Match> matches = new ArrayList<>(failures);
         matches.removeIf(match -> fault.isPresent() && match.failure().kind() == Kind.SYMPTOM);
         for (Finding finding : cluster.findings()) {
-            if (finding.symptom() != Symptom.DOWN
-                    && (!finding.is(Symptom.Category.WARNING)
-                            || (finding.symptom().isEvidence() && !finding.isReported()))) {
-                int position = fault.equals(Optional.of(finding))
-                        ? (int) matches.stream()
-                                .takeWhile(match -> match.failure().severity() == Severity.FATAL
-                                        || match.failure().id() == DiagnosisId.CERTIFICATE_EXPIRED)
-                                .count()
-                        : matches.size();
+            Rank rank = finding.rank(cluster);
+            boolean ownEvidence = finding.symptom().isEvidence() && !finding.isReported();
+            if (finding.symptom() != Symptom.DOWN && (!finding.is(Symptom.Category.WARNING) || rank.harm() != Harm.NONE || ownEvidence)) {
                 matches.add(
-                        position,
                         new Match(
                                 FailureCatalog.of(finding, cluster),
                                 finding.clues().logLine(),
                                 finding.clues().details().stream()
-                                        .map(ConditionResult::met)
-                                        .toList(),
-                                true));
+                                        .map(ConditionResult::met).toList(), true, rank, fault.equals(Optional.of(finding))));
             }
         }
         return matches;
@@ -215,13 +242,10 @@ final class FailureMatcher {
                 default -> finding.blocksStart() || (finding.blocksRestart() && !exitQuoted);
             };
             if (relevant) {
-                matches.add(
-                        finding.blocksStart() ? 0 : matches.size(),
-                        new Match(
-                                FailureCatalog.of(explain(finding, evidence), healthy),
-                                Optional.empty(),
-                                List.of(),
-                                true));
+                Match match = new Match(FailureCatalog.of(explain(finding, evidence), healthy), Optional.empty(), List.of(), true);
+                // Only for a member that is down does the next start matter now.
+                matches.add(finding.blocksStart() ? 0 : matches.size(),
+                        match.failure().retry() && evidence.isUnitInactive() ? match.withHarm(Harm.OUTAGE) : match);
             }
         }
         return matches;
@@ -241,8 +265,7 @@ final class FailureMatcher {
         Plan plan = plan(assessment, evidence);
         List<NextStep> steps = plan.spell(evidence.node().spelling());
         List<FindingView> findings = new ArrayList<>();
-        matches.forEach(
-                match -> findings.add(toView(match, findings.isEmpty() ? steps : List.of(), assessment, evidence)));
+        joinChange(matches, plan).forEach(match -> findings.add(toView(match, findings.isEmpty() ? steps : List.of(), assessment, evidence)));
         String memberStatus = evidence.notServing().message();
         String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
@@ -261,6 +284,16 @@ final class FailureMatcher {
                 evidence.observation().observedAt().toString(),
                 plan.action(),
                 steps);
+    }
+
+    /** Moves what has changed next to the first cause, as the health report does. */
+    private static List<Match> joinChange(List<Match> matches, Plan plan) {
+        List<Match> changes = matches.stream().filter(match -> match.failure().id() == DiagnosisId.CHANGED).toList();
+        List<Match> joined = new ArrayList<>(matches);
+        joined.removeAll(changes);
+        boolean leads = joined.isEmpty() || (plan.suspectsChange() && joined.get(0).rank().yieldsToChange());
+        joined.addAll(leads ? 0 : 1, changes);
+        return joined;
     }
 
     /**

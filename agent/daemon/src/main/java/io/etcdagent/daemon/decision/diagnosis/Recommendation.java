@@ -12,9 +12,9 @@ import java.util.Set;
 /** A health check, the assessment that is based on it, and the plan for that assessment. */
 public record Recommendation(HealthObservation observation, Assessment assessment, Plan plan) {
 
-    /** The diagnoses that every agent can make by itself, or that are not about the local member. */
+    /** The diagnoses that are not about the local member. */
     private static final Set<DiagnosisId> NOT_LOCAL = Set.of(
-            DiagnosisId.STOPPED_FOR_MAINTENANCE,
+            
             DiagnosisId.TWO_CLUSTERS,
             DiagnosisId.LOST_WRITES,
             DiagnosisId.MEMBER_NOT_STARTED,
@@ -34,9 +34,13 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
         return new Recommendation(later, assessment, plan);
     }
 
-    /** Returns the cause of the local member's trouble, if only this host can know it. */
+    /** Returns the cause of the local member's failure, if only this host can know it. All know of a maintenance. */
     public Optional<DiagnosisId> localCause() {
         boolean healthy = assessment.process() == Assessment.ProcessState.SERVING && !assessment.needsNewData();
-        return assessment.failure().filter(id -> assessment.examined() && !healthy && !NOT_LOCAL.contains(id));
+        return assessment.failure().filter(id -> assessment.examined() && !healthy && !isAboutCluster(id) && id != DiagnosisId.STOPPED_FOR_MAINTENANCE);
+    }
+
+    static boolean isAboutCluster(DiagnosisId id) {
+        return NOT_LOCAL.contains(id);
     }
 }

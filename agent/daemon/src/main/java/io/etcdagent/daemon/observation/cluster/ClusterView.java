@@ -40,7 +40,7 @@ import java.util.stream.Stream;
  * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
  * @param marks the log positions that the members are known to have reached
  * @param otherClusters other clusters that are live at the addresses of current or former members
- * @param findings what this and the other agents have found wrong with the members, most severe first
+ * @param findings what this and the other agents have found wrong with the members, in the order of their {@link Rank}
  * @param absences the members whose host may be permanently lost, with the time since they were last known to be alive
  * @param missingInitialPeers without a member list, the names in initial-cluster whose peer port is not open, provided
  *     that the others are no quorum
@@ -384,15 +384,18 @@ public record ClusterView(
      * explains the reads that time out, and even what looks like a lost quorum.
      */
     public Optional<Finding> slowLeader() {
-        if (observations.stream().anyMatch(member -> member.status().isEmpty())) {
-            return Optional.empty();
-        }
-        return findings.stream()
-                .filter(finding -> SLOWNESS.contains(finding.symptom()))
-                .filter(finding -> finding.suspects(this).stream()
-                        .anyMatch(
-                                id -> status(id).filter(MemberStatus::isLeader).isPresent()))
-                .findFirst();
+        return findings.stream().filter(this::slowsLeader).findFirst();
+    }
+
+    boolean slowsLeader(Finding finding) {
+        return SLOWNESS.contains(finding.symptom())
+                && observations.stream().allMatch(member -> member.status().isPresent())
+                && finding.suspects(this).stream().anyMatch(id -> status(id).filter(MemberStatus::isLeader).isPresent());
+    }
+
+    /** Returns whether enough voters run, and a finding says why they do not serve. */
+    public boolean isQuorumLossExplained() {
+        return !waitsForOthers() && findings.stream().anyMatch(finding -> finding.rank(this).harm() == Rank.Harm.OUTAGE);
     }
 
     /** Returns why the local member does not serve, or would not, because of its host or the network. */
@@ -408,7 +411,7 @@ public record ClusterView(
             case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT -> suspected;
             case PEER_URL_MISMATCH -> suspected && !waitsForOthers();
             // No amount of resources makes up for members that are down.
-            case SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected && quorum() != Quorum.LOST;
+            case OPEN_FILES, SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected && quorum() != Quorum.LOST;
             // A single peer may just have moved, in which case it connects to this member instead.
             case REFUSED, NOT_A_PEER_PORT -> suspected && finding.isOutboundFailure();
             default ->
@@ -875,11 +878,20 @@ public record ClusterView(
                                                     /* client= */ true))
                                     .from(Finding.Source.CLIENT))));
             return Stream.concat(clientFailures.stream(), findings.stream())
-                    .sorted(Comparator.comparing(Finding::symptom))
+                    
                     .toList();
         }
 
+        /** Returns the view, with the findings in the order of their {@link Rank}. */
         public ClusterView build() {
+            ClusterView unranked = build(allFindings());
+            Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
+            return unranked.findings().size() < 2
+                    ? unranked
+                    : build(unranked.findings().stream().sorted(byRank.thenComparing(Finding::symptom)).toList());
+        }
+
+        private ClusterView build(List<Finding> allFindings) {
             return new ClusterView(
                     members,
                     listAge,
@@ -894,8 +906,7 @@ public record ClusterView(
                     clusterMismatch,
                     dataLoss,
                     marks,
-                    otherClusters,
-                    allFindings(),
+                    otherClusters, allFindings,
                     absences,
                     missingInitialPeers);
         }

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.observation.cluster;
 
+import java.util.Collections;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
@@ -197,6 +200,53 @@ public record Finding(
         };
     }
 
+    /** Returns its rank, which does not depend on the view's other findings. */
+    public Rank rank(ClusterView view) {
+        if (is(Symptom.Category.FAULT) || explainsAnyOutage(view)) {
+            return Rank.of(id(), Rank.Harm.OUTAGE);
+        }
+        return Rank.of(id(), isWarning(view) ? Rank.Harm.NONE : Rank.Harm.IMPAIRMENT);
+    }
+
+    /** Returns false while too few voters run, because the remaining ones then fail for that reason alone. */
+    private boolean explainsAnyOutage(ClusterView view) {
+        return !view.waitsForOthers()
+                && view.observations().stream()
+                        .map(MemberObservation::member)
+                        .filter(other -> !view.isServing(other))
+                        .anyMatch(other -> explainsOutageOf(other, view) || view.slowsLeader(this));
+    }
+
+    /**
+     * Returns whether a finding of lower rank adds nothing to this one: it is inferred from a probe of the same member,
+     * is a connection to an address that the member does not serve, or is the same failure as seen from another host.
+     */
+    public boolean explains(Finding other, ClusterView view) {
+        if (Collections.disjoint(suspects(view), other.suspects(view)) || other.is(Symptom.Category.FAULT)) {
+            return false;
+        }
+        if (other.rank(view).basis() == Rank.Basis.INFERRED && rank(view).basis() != Rank.Basis.INFERRED) {
+            return true;
+        }
+        return other.is(Symptom.Category.CONNECTION)
+                && isAboutClientPort() == other.isAboutClientPort()
+                && suspects(view).containsAll(other.suspects(view))
+                && (symptom.isOwnAddress() || symptom == other.symptom);
+    }
+
+    /** Returns false if this change has nothing to do with a fault of the host, and so gives way to it. */
+    public boolean couldExplain(DiagnosisId fault) {
+        List<ConfigItem> items = clues.items();
+        return switch (fault) {
+            case DATA_UNREADABLE, DATABASE_LOCKED -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
+            case DISK_FULL, DISK_FAILING, PORT_IN_USE, ADDRESS_NOT_AVAILABLE, KILLED ->
+                !items.stream().allMatch(ConfigItem::isReloaded);
+            case OPEN_FILES -> !items.stream().allMatch(ConfigItem::isOfEtcd);
+            case PROCESS_FROZEN, DISK_HUNG, PACKET_LOSS -> false;
+            default -> true;
+        };
+    }
+
     /** Returns the finding as a sentence without a final period. */
     public String describe(ClusterView view) {
         return PLACEHOLDER
@@ -242,6 +292,11 @@ public record Finding(
                         .map(age -> " (reported by " + name(member, view) + ", " + format(age) + " ago)")
                         .orElse("")
                 + ".";
+    }
+
+    /** Describes a change on this host with its old and new values, as complete sentences. */
+    public String describeValues(ClusterView view) {
+        return "Changed on " + name(member, view) + " since it last worked: " + String.join(" ", clues.details());
     }
 
     static String format(Duration duration) {

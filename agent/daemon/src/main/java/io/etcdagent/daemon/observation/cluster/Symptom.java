@@ -5,7 +5,7 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.WireEnum;
 
 /**
- * What an agent can find wrong with a member, most severe first. See {@link Finding} for the placeholders of the
+ * What an agent can find wrong with a member. The order decides between findings of the same {@link Rank}. See {@link Finding} for the placeholders of the
  * descriptions.
  */
 public enum Symptom implements WireEnum {
@@ -99,6 +99,7 @@ public enum Symptom implements WireEnum {
     /** The link between two followers is lost, as their own etcd reports it. */
     DISCONNECTED(
             Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "etcd has no connection between {member} and {peers}"),
+    OPEN_FILES(Category.IMPAIRMENT, DiagnosisId.OPEN_FILES, "etcd on {member} is out of file descriptors"),
     CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
     SLOW_DISK(Category.IMPAIRMENT, DiagnosisId.SLOW_DISK, "The disk of {member} is slow: a write takes {value} ms"),
     CPU_STARVED(Category.IMPAIRMENT, DiagnosisId.CPU_STARVED, "etcd on {member} waits for a CPU {value}% of the time"),
@@ -141,9 +142,9 @@ public enum Symptom implements WireEnum {
             "etcd on {member} has logged the same warning {value} or more times within a minute"),
     FAILING_REQUESTS(Category.WARNING, DiagnosisId.FAILING_REQUESTS, "etcd on {member} refuses {value} {requests}"),
 
-    // These are the critical health checks of the same name.
+    // These, like OPEN_FILES, are the critical health checks of the same name.
     MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
-    OPEN_FILES(Category.WARNING, DiagnosisId.OPEN_FILES, "etcd on {member} is out of file descriptors"),
+    
     DISK_FREE(Category.WARNING, DiagnosisId.DISK_FREE, "The disk of {member} is almost full"),
     PREFLIGHT(Category.WARNING, DiagnosisId.PREFLIGHT, "The data files of {member} are gone, but etcd still runs"),
     CERTIFICATE_EXPIRY(

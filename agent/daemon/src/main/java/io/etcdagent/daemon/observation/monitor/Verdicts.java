@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.observation.monitor;
 
+import java.util.stream.Stream;
+
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -44,7 +46,7 @@ import java.util.stream.Collectors;
 
 /**
  * Derives the verdicts for the cluster, its members and this node from an observation, with the reasons ordered by
- * severity. Makes no requests. All verdicts are decided here, and other components contribute through {@link
+ * {@link RankedReasons}. Makes no requests. All verdicts are decided here, and other components contribute through {@link
  * AdditionalReasons}.
  */
 public final class Verdicts {
@@ -52,19 +54,23 @@ public final class Verdicts {
     private final NodeIdentity node;
     private final Duration staleAfter;
 
+    /** The cause of the local member's failure, and its description. */
+    public record Diagnosis(DiagnosisId id, Reason reason) {}
+
     /**
      * What was found outside the health check.
      *
      * @param maintenance that a member is or may be down for maintenance, which degrades the cluster
      * @param node local problems with their remedies, which degrade the node
      * @param diagnosis why the local member is unhealthy
+     * @param suspectsChange whether the next step is about a change since a member last worked
      * @param upgrading whether an upgrade is running, during which mixed versions are expected
      */
     public record AdditionalReasons(
-            Optional<Reason> maintenance, List<Reason> node, Optional<Reason> diagnosis, boolean upgrading) {
+            Optional<Reason> maintenance, List<Reason> node, Optional<Diagnosis> diagnosis, boolean suspectsChange, boolean upgrading) {
 
         static final AdditionalReasons NONE =
-                new AdditionalReasons(Optional.empty(), List.of(), Optional.empty(), false);
+                new AdditionalReasons(Optional.empty(), List.of(), Optional.empty(), false, false);
 
         /** Returns whether it is no surprise that the member does not serve. */
         private boolean accountsFor(Member member, ClusterView view) {
@@ -89,63 +95,26 @@ public final class Verdicts {
     /** Returns a health report with only the sections that affect the verdicts. Its first problem is the headline. */
     HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
         ClusterView view = observation.cluster();
-        List<Reason> clusterReasons = clusterReasons(view, additional);
-        List<Reason> nodeReasons = nodeReasons(observation, age, additional);
+        RankedReasons ranked = new RankedReasons(view, additional);
+        List<Reason> clusterReasons = clusterReasons(view, additional, ranked);
+        List<Reason> nodeReasons = nodeReasons(observation, additional, ranked);
         ClusterHealth cluster = clusterHealth(view, clusterReasons);
-        NodeHealth nodeHealth = nodeHealth(observation, age, nodeReasons);
-
-        List<Reason> all = new ArrayList<>(isStale(age) ? nodeReasons.subList(0, 1) : List.of());
-        clusterReasons.stream().takeWhile(Verdicts::outranksDiagnosis).forEach(all::add);
-        additional.diagnosis().ifPresent(all::add);
-        all.addAll(HealthReport.isNodeWorse(cluster, nodeHealth) ? nodeReasons : clusterReasons);
+        NodeHealth nodeHealth = nodeHealth(observation, age, withStaleness(nodeReasons, age));
+        List<Reason> all = new ArrayList<>(HealthReport.isNodeWorse(cluster, nodeHealth) ? nodeReasons : List.of());
         all.addAll(clusterReasons);
         all.addAll(nodeReasons);
-        boolean hasProblem = !all.isEmpty();
-        if (hasProblem) {
-            Reason headline = all.stream()
-                    .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
-                    .findFirst()
-                    .orElse(all.get(0));
-            all.addAll(all.indexOf(headline) + 1, describeChanges(view));
-        }
-        // A finding of this host that is also one of its checks is reported as that check.
-        view.findings().stream()
-                .filter(finding -> finding.symptom() != Symptom.CHANGED && !explainsOutage(finding, view))
-                .filter(finding -> finding.isWarning(view)
-                        && (finding.isReported() || !finding.symptom().isCheck()))
-                .forEach(finding -> all.add(Reason.warning(ReasonKind.FINDING, finding.describeWithSource(view))
-                        .about(suspects(finding, view))
-                        .withLogLine(finding.clues().logLine().orElse(null))
-                        // Without its quotation, it adds nothing to a problem.
-                        .consequenceIf(
-                                hasProblem && finding.isReported() && finding.symptom() == Symptom.REPEATED_WARNING)));
+        additional.diagnosis().map(Diagnosis::reason).ifPresent(all::add);
         return new HealthReport(cluster, members(view), nodeHealth, null, null)
-                .withReasons(all.stream().distinct().toList());
+                .withReasons(withStaleness(ranked.withEvidence(ranked.sort(all)), age));
     }
 
-    /**
-     * Describes what has changed on each member since it last worked, this host first. A change follows the headline,
-     * but affects no verdict. Only its own host has the values.
-     */
-    private static List<Reason> describeChanges(ClusterView view) {
-        List<Finding> changes = view.findings().stream()
-                .filter(finding -> finding.symptom() == Symptom.CHANGED)
-                .toList();
-        List<Reason> reasons = new ArrayList<>();
-        for (Finding change : changes) {
-            String details = String.join(" ", change.clues().details());
-            String message = change.isReported()
-                    ? change.describeWithSource(view)
-                    : "Changed since this member last worked: " + details;
-            reasons.add(
-                    change.isReported() ? reasons.size() : 0,
-                    Reason.problem(ReasonKind.FINDING, message).about(suspects(change, view)));
+    /** Puts the age of a stale report first, because all of its reasons may be outdated. */
+    private List<Reason> withStaleness(List<Reason> reasons, Duration age) {
+        if (!isStale(age)) {
+            return reasons;
         }
-        return reasons;
-    }
-
-    private static boolean outranksDiagnosis(Reason reason) {
-        return reason.is(ReasonKind.OTHER_CLUSTER) || reason.is(ReasonKind.LOST_WRITES) || reason.is(ReasonKind.QUORUM);
+        Reason stale = Reason.problem(ReasonKind.AGENT, "This report is stale: the last health check was " + age.toSeconds() + " s ago.");
+        return Stream.concat(Stream.of(stale), reasons.stream()).toList();
     }
 
     /**
@@ -172,7 +141,7 @@ public final class Verdicts {
      * quorum even if this node can reach only one voter. Any other problem makes it degraded.
      */
     ClusterHealth cluster(ClusterView view, AdditionalReasons additional) {
-        return clusterHealth(view, clusterReasons(view, additional));
+        return clusterHealth(view, clusterReasons(view, additional, new RankedReasons(view, additional)));
     }
 
     private static ClusterHealth clusterHealth(ClusterView view, List<Reason> reasons) {
@@ -189,27 +158,23 @@ public final class Verdicts {
         return reasons.stream().map(Reason::message).toList();
     }
 
-    private static List<Reason> clusterReasons(ClusterView view, AdditionalReasons additional) {
+    private static List<Reason> clusterReasons(ClusterView view, AdditionalReasons additional, RankedReasons ranked) {
         boolean unavailable = view.quorum() != Quorum.SERVING;
         List<Reason> reasons = clusterWideFindings(view);
         describeQuorum(view)
                 .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.QUORUM, message)
-                        .consequenceIf(view.replacementCluster().isPresent())));
+                        .consequenceIf(view.replacementCluster().isPresent() || view.isQuorumLossExplained())));
         List<Member> members = view.members().map(MemberList::members).orElse(List.of()).stream()
                 .sorted(Comparator.comparing(Member::name))
                 .toList();
-        // The cause of an outage comes before its effects, and a slow member after one that is down.
-        reasons.addAll(describe(view, additional, finding -> explainsOutage(finding, view)));
+        reasons.addAll(ranked.clusterFindings());
         members.stream()
                 .filter(member -> !isExplained(member, view))
-                .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
+                
                 .forEach(member -> reasons.addAll(memberProblems(view, member, additional)));
         members.forEach(member -> ClusterSentences.describeAbsence(view, member)
                 .ifPresent(message -> reasons.add(about(member, ReasonKind.MEMBER, message))));
-        reasons.addAll(describe(
-                view,
-                additional,
-                finding -> finding.is(Symptom.Category.IMPAIRMENT) && !explainsOutage(finding, view)));
+        
         if (view.members().isPresent()) {
             addLeaderReasons(view, additional, reasons);
             addAlarmReasons(view, reasons);
@@ -224,7 +189,7 @@ public final class Verdicts {
                 .maintenance()
                 .ifPresent(reason -> reasons.add(
                         reason.consequenceIf(unavailable && reason.memberIds().isEmpty())));
-        return reasons;
+ return ranked.sort(reasons);
     }
 
     /** Returns why the cluster is not available, unless it is, or the findings about its certificates say so. */
@@ -304,14 +269,7 @@ public final class Verdicts {
                 : Verdict.UNAVAILABLE;
     }
 
-    private static boolean explainsOutage(Finding finding, ClusterView view) {
-        return finding.is(Symptom.Category.FAULT)
-                || (finding.is(Symptom.Category.CONNECTION) && !finding.isWarning(view))
-                || view.slowLeader().equals(Optional.of(finding))
-                || view.find(finding.member())
-                        .filter(member -> !view.isServing(member) && finding.explainsOutageOf(member, view))
-                        .isPresent();
-    }
+    
 
     /** Returns whether a finding says why the member is unhealthy, which makes the failed request a detail. */
     private static boolean isExplained(Member member, ClusterView view) {
@@ -322,39 +280,7 @@ public final class Verdicts {
                                         || !view.rolledBackMembers().containsKey(member.id()))));
     }
 
-    /** Describes the selected findings. Several agents may have made the same one. */
-    private static List<Reason> describe(ClusterView view, AdditionalReasons additional, Predicate<Finding> selection) {
-        Map<Finding.Fact, Reason> reasons = new LinkedHashMap<>();
-        for (Finding finding : view.findings()) {
-            if (selection.test(finding)) {
-                boolean diagnosed = finding.symptom() == Symptom.DOWN
-                        && !finding.isReported()
-                        && additional.diagnosis().isPresent();
-                reasons.putIfAbsent(
-                        finding.fact(),
-                        Reason.problem(ReasonKind.FINDING, finding.describeWithSource(view))
-                                .about(suspects(finding, view))
-                                .consequenceIf(diagnosed || followsFromOwnAddress(finding, view)));
-            }
-        }
-        return List.copyOf(reasons.values());
-    }
-
-    /** Returns whether a failed connection is explained by each of its targets not listening where it should. */
-    private static boolean followsFromOwnAddress(Finding finding, ClusterView view) {
-        return finding.is(Symptom.Category.CONNECTION)
-                && !finding.symptom().isOwnAddress()
-                && !finding.peers().isEmpty()
-                && finding.peers().stream()
-                        .allMatch(peer -> view.findings().stream()
-                                .anyMatch(own -> own.symptom().isOwnAddress()
-                                        && own.member().equals(peer)
-                                        && own.isAboutClientPort() == finding.isAboutClientPort()));
-    }
-
-    private static List<String> suspects(Finding finding, ClusterView view) {
-        return finding.suspects(view).stream().map(MemberId::hex).toList();
-    }
+    
 
     private static Optional<Reason> describeListAge(ClusterView view) {
         return view.isListUnconfirmed() && view.members().isPresent()
@@ -493,22 +419,10 @@ public final class Verdicts {
         return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
     }
 
-    private List<Reason> nodeReasons(HealthObservation observation, Duration age, AdditionalReasons additional) {
+    private List<Reason> nodeReasons(HealthObservation observation, AdditionalReasons additional, RankedReasons ranked) {
         ClusterView view = observation.cluster();
-        List<Reason> reasons = new ArrayList<>();
-        if (isStale(age)) {
-            reasons.add(Reason.problem(
-                    ReasonKind.AGENT,
-                    "This report is stale: the last health check was " + age.toSeconds() + " s ago."));
-        }
-        reasons.addAll(clusterWideFindings(view));
-        reasons.addAll(describe(
-                view,
-                additional,
-                finding -> !finding.isReported()
-                        && explainsOutage(finding, view)
-                        && (finding.is(Symptom.Category.CONNECTION)
-                                || view.localId().equals(Optional.of(finding.member())))));
+        List<Reason> reasons = clusterWideFindings(view);
+        reasons.addAll(ranked.nodeFindings());
         // With Type=notify, etcd is ready only once it has a quorum.
         boolean expected = additional.diagnosis().isPresent()
                 || view.localMember()
@@ -531,7 +445,7 @@ public final class Verdicts {
         }
         reasons.addAll(additional.node());
         describeListAge(view).ifPresent(reasons::add);
-        return reasons;
+ return ranked.sort(reasons);
     }
 
     private NodeHealth nodeHealth(HealthObservation observation, Duration age, List<Reason> reasons) {
@@ -622,6 +536,7 @@ public final class Verdicts {
         }
         // Without a quorum, no read succeeds, and a starting member does not respond.
         boolean expected = additional.accountsFor(member, view)
+                || view.findings().stream().anyMatch(finding -> finding.explainsOutageOf(member, view))
                 || view.replacementCluster().isPresent()
                 || (view.quorum() == Quorum.UNKNOWN && additional.diagnosis().isPresent())
                 || (member.isStarted() && isMissing(member, view))

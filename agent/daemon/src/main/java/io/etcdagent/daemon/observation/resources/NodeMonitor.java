@@ -68,8 +68,8 @@ public final class NodeMonitor implements AutoCloseable {
     /** The database's recent sizes and compactions. Confined to the loop thread. */
     private DatabaseHistory history = DatabaseHistory.EMPTY;
 
-    /** etcd's process ID at the last measurement, or negative before the first. Confined to the loop thread. */
-    private long measuredPid = -1;
+    /** etcd's process ID at the last measurement, or negative before the first. Only the loop thread writes it. */
+    private volatile long measuredPid = -1;
 
     private final long startNanos;
     // Confined to the loop thread.
@@ -239,8 +239,12 @@ public final class NodeMonitor implements AutoCloseable {
         return deadline != null && deadline.isExpired()
                 ? cluster.get().localId().stream()
                         .map(id -> Finding.of(Symptom.DISK_HUNG, id))
-                        .toList()
-                : findings;
+                        .toList() : currentFindings();
+    }
+
+    /** Returns none after a restart of etcd, until the new process has been measured. */
+    private List<Finding> currentFindings() {
+        return etcdPid.getAsLong() == measuredPid ? findings : List.of();
     }
 
     /**

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.observation.resources;
 
+import io.etcdagent.daemon.etcd.model.UrlHost;
+
 import static java.util.Comparator.comparing;
 import static java.util.Comparator.comparingDouble;
 import static java.util.Comparator.comparingLong;
@@ -100,6 +102,8 @@ public record Thresholds(
 
     /** The number of file descriptors that etcd reserves for internal use. */
     private static final long RESERVED_FILE_DESCRIPTORS = 150;
+
+    private static final int DEFAULT_CLIENT_PORT = 2379;
 
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
 
@@ -430,12 +434,25 @@ public record Thresholds(
                 "etcd has " + etcd.openFiles() + " of " + maxFiles + " usable file descriptors open ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.OPEN_FILES))
                         + ").",
-                spelling.supervisor() == Supervisor.KUBELET
-                        ? Step.manual("Raise LimitNOFILE= of the container runtime")
-                        : Step.here(
-                                "Set LimitNOFILE=65536 in the unit's [Service] section, and reload the unit. Then",
-                                Operate.RESTART),
-                Step.here("To list the connected clients", new Shell("ss -tnp 'sport = :2379'")));
+                freeFileDescriptors(cluster.localMember(), spelling.supervisor()).toArray(Step[]::new));
+    }
+
+    /** Returns the steps for a member that runs out of file descriptors. A leak would exhaust a higher limit too. */
+    public static List<Step> freeFileDescriptors(Optional<Member> member, Supervisor supervisor) {
+        int port = member.stream()
+                .flatMap(known -> known.clientUrls().stream())
+                .map(UrlHost::port)
+                .filter(number -> number > 0)
+                .findFirst()
+                .orElse(DEFAULT_CLIENT_PORT);
+        Step raiseLimit = supervisor == Supervisor.KUBELET
+                ? Step.manual("If none leaks them, raise LimitNOFILE= of the container runtime")
+                : Step.here("If none leaks them, set LimitNOFILE=65536 in the unit, and reload it. Then", Operate.RESTART);
+        return List.of(
+                Step.here(
+                        "To see which client's connections use up the limit",
+                        new Shell("ss -Htn sport " + port + " | awk '{sub(/:[0-9]+$/,\"\",$5); print $5}' | sort | uniq -c")),
+                raiseLimit.optional());
     }
 
     /** Returns the latest measurement, or throws if it is missing or stale. */

@@ -56,10 +56,9 @@ class HeadlineTest {
                 "Writes were lost.", fixture.lostWrites("Writes were lost.").cluster());
     }
 
-    @ParameterizedTest
-    @MethodSource("lowerPriorityFindings")
-    void headline_peerTlsFailure_ranksThird(ClusterFixture fixture) {
-        ClusterView view = fixture.peerFails(Symptom.CA_NOT_RELOADED, 3).cluster();
+    @Test
+    void headline_peerTlsFailure_precedesMixedVersions() {
+        ClusterView view = ClusterFixture.of(3).learner(4).version(2, "3.5.0").peerFails(Symptom.CA_NOT_RELOADED, 3).cluster();
 
         assertHeadline(view.findings().get(0).describeWithSource(view), view);
     }

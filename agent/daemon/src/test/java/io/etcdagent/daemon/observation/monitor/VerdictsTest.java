@@ -279,8 +279,7 @@ class VerdictsTest {
         AdditionalReasons additional = new AdditionalReasons(
                 Optional.of(Reason.problem(ReasonKind.MAINTENANCE, "m2 is stopped for maintenance.")),
                 List.of(Reason.problem(ReasonKind.CHECK, "The disk is full.")),
-                Optional.empty(),
-                false);
+                Optional.empty(), false, false);
         HealthReport degraded = verdicts.report(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(
