@@ -78,7 +78,8 @@ class HostFault:
     agent_first: bool = False
 
 
-VOLUME = "mount -t tmpfs -o size=200m,nr_inodes=200,mode=0700 volume /var/lib/etcd && chown etcd: /var/lib/etcd"
+# Large enough that the two WAL segments which etcd preallocates do not leave it almost full.
+VOLUME = "mount -t tmpfs -o size=400m,nr_inodes=200,mode=0700 volume /var/lib/etcd && chown etcd: /var/lib/etcd"
 INTRUDER = "systemd-run --collect --unit intruder"
 SET_ADDRESS = "ip address flush dev eth0; ip address add dev eth0"
 LIMIT = "setpriv --reuid etcd --regid etcd --clear-groups prlimit --pid $(systemctl show -P MainPID etcd)"
@@ -88,7 +89,7 @@ FIX_NETWORK = r"network|\b(route|link|address)|\bip "
 
 HOST_FAULTS = [
     HostFault(
-        "the volume is full", "head -c 200M /dev/zero >/var/lib/etcd/backup.tar", "rm /var/lib/etcd/backup.tar",
+        "the volume is full", "head -c 400M /dev/zero >/var/lib/etcd/backup.tar", "rm /var/lib/etcd/backup.tar",
         r"(no|free|of) (disk )?space|\bfull\b", FIX_SPACE, restarts=None, setup=VOLUME,
     ),
     HostFault(
