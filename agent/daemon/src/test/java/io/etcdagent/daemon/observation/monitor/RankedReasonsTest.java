@@ -25,7 +25,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.Step;
 
-import static io.etcdagent.daemon.observation.cluster.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.monitor.Verdicts.Diagnosis;
 
