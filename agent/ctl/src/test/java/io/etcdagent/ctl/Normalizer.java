@@ -80,7 +80,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("etcd-3( and | or )etcd-2\\b(?! \\()", "etcd-2$1etcd-3");
         addRule("(?m)^(! +hook-runnable +etcd-3: .*\\n.*\\n)(! +hook-runnable +etcd-1: .*\\n.*\\n)", "$2$1");
         // Either of two equally healthy members may be chosen.
-        addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d \\(<id-\\d>\\)", "$1<member>");
+        addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d( \\(<id-\\d>\\))?", "$1<member>");
         addRule("(?m)^(Last lines of the etcd log.*\\n)(  .*\\n)+", "$1  <etcd log>\n");
         addRule("(?m)^(  Log: +).*", "$1<etcd log>");
     }

@@ -54,8 +54,8 @@ final class RolloutCommandsTest extends CtlFixture {
         String out = ctl("rolling-restart", "-y").out();
 
         assertTrue(out.contains("\u001b[4A\r\u001b[J"), out);
-        assertTrue(out.contains("  .  etcd-2  2f  pending\n"), out);
-        assertTrue(out.contains("  +  etcd-1  1f  succeeded  12.0s\n"), out);
+        assertTrue(out.contains("  .  etcd-2  pending\n"), out);
+        assertTrue(out.contains("  +  etcd-1  succeeded  12.0s\n"), out);
         assertTrue(out.endsWith("\u001b[?7hState: succeeded.\n"), out);
     }
 
@@ -65,7 +65,7 @@ final class RolloutCommandsTest extends CtlFixture {
         RolloutView arming = rollout("r-1", RolloutState.RUNNING, member(1, RUNNING, Phase.RESCUE_TIMER, "arming"));
         startAgent(json(202, arming), lines(arming, FINISHED), json(arming));
 
-        assertOutContains("etcd-1  1f  running  1m05s\n", ctl("rolling-restart", "-y"));
+        assertOutContains("etcd-1  running  1m05s\n", ctl("rolling-restart", "-y"));
         assertOutContains("arming", ctl("rollout"));
     }
 
@@ -83,10 +83,10 @@ final class RolloutCommandsTest extends CtlFixture {
         assertEquals(new CtlResult(0, """
                 Rolling restart r-1
                   Requested at 2026-11-23T03:00:00Z by uid 0
-                  > etcd-1 (1f) restarting: 9000 entries behind
-                  > etcd-1 (1f) restarting
-                  + etcd-1 (1f) restarted (12.0s)
-                  + etcd-2 (2f) restarted (12.0s)
+                  > etcd-1 restarting: 9000 entries behind
+                  > etcd-1 restarting
+                  + etcd-1 restarted (12.0s)
+                  + etcd-2 restarted (12.0s)
                 State: succeeded.
                 """, ""), ctl("rolling-restart", "-y"));
     }
@@ -124,7 +124,7 @@ final class RolloutCommandsTest extends CtlFixture {
         RolloutView aborted = rollout("r-1", RolloutState.ABORTED, FIRST_STOPPING);
         startAgent(json(aborted), lines(aborted, rollout("r-1", RolloutState.ABORTED, FIRST_SUCCEEDED)));
 
-        assertEquals(1, assertOutContains("+ etcd-1 (1f) restarted", ctl("rollout", "watch")));
+        assertEquals(1, assertOutContains("+ etcd-1 restarted", ctl("rollout", "watch")));
     }
 
     @Test
@@ -165,10 +165,10 @@ final class RolloutCommandsTest extends CtlFixture {
                 State: aborted.
                   1 of 3 members restarted, 1 failed, 1 skipped, 1 not attempted.
                   Requested at 2026-11-23T03:00:00Z by uid 0 with --hook upgrade
-                  +  etcd-1  1f  succeeded  12.0s
-                  x  etcd-2  2f  failed     12.0s  Not healthy.
-                  .  etcd-3  3f  pending
-                  -  etcd-4  4f  skipped           Up to date.
+                  +  etcd-1  succeeded  12.0s
+                  x  etcd-2  failed     12.0s  Not healthy.
+                  .  etcd-3  pending
+                  -  etcd-4  skipped           Up to date.
                 Note: etcd-5 joined.
                 Failed gates on etcd-2 (2f):
                   others-healthy  etcd-3 is unreachable.
@@ -192,9 +192,9 @@ final class RolloutCommandsTest extends CtlFixture {
                   Requested at %s by uid 0 with --hook install
                   Target version: 3.6.17
                   Backup on etcd-1: /backups/etcd.db
-                  +  etcd-1  1f  succeeded  12.0s
-                  .  etcd-2  2f  pending
-                  .  etcd-3  3f  pending           [point of no return]
+                  +  etcd-1  succeeded  12.0s
+                  .  etcd-2  pending
+                  .  etcd-3  pending           [point of no return]
                 Next: to plan the upgrade of the remaining members: etcd-agentctl upgrade 3.6.17 --hook install --dry-run
                 """.formatted(STARTED_AT), ctl("rollout").out());
     }

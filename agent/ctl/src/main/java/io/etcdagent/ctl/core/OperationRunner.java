@@ -1,7 +1,6 @@
 package io.etcdagent.ctl.core;
 
 import static io.etcdagent.ctl.terminal.Text.formatDuration;
-import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.ProgressLine;
@@ -327,10 +326,10 @@ public final class OperationRunner {
                         .withDetail(operation.message());
     }
 
-    /** Returns a title such as {@code Operation 20261123-030000-0a1b2c3d (restart) on etcd-1 (7c37f7dc10558fae)}. */
+    /** Returns a title such as {@code Operation 20261123-030000-0a1b2c3d (restart) on etcd-1}. */
     public static String formatTitle(OperationView operation) {
         return "Operation " + operation.id() + " (" + operation.kind().wireName() + ") on "
-                + formatMember(operation.memberName(), operation.memberId());
+                + (operation.memberName().isEmpty() ? operation.memberId() : operation.memberName());
     }
 
     public static Color color(OperationState state) {

@@ -174,7 +174,7 @@ public final class RolloutFormatter {
         // A failure pauses the rollout. The cause is then printed with the result.
         boolean aboutToPause = member.state() == RolloutMemberState.FAILED && rollout.state() == RolloutState.RUNNING;
         boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
-        return "  " + formatSymbol(member.state()) + ' ' + formatMemberName(member) + ' ' + action
+        return "  " + formatSymbol(member.state()) + ' ' + formatShortName(rollout, member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
                 + (running ? formatPointOfNoReturn(rollout, member) : "")
                 + (showDetail ? prefixed(": ", formatDetail(rollout, member)) : "");
@@ -302,9 +302,8 @@ public final class RolloutFormatter {
             }
             table.addRow(
                     formatSymbol(member.state()),
-                    member.name(),
-                    member.id(),
-                    color(member.state()).apply(status),
+                    formatShortName(rollout, member),
+ color(member.state()).apply(status),
                     formatElapsed(member, now),
                     (detail + formatPointOfNoReturn(rollout, member)).strip());
         }
@@ -447,6 +446,14 @@ public final class RolloutFormatter {
                                     .toPlainString() + "s");
         }
         return command.addOption("--window", rollout.window()).addOption("--reason", rollout.reason());
+    }
+
+    /** Returns the member's name, with its ID only if the name does not identify it. */
+    private static String formatShortName(RolloutView rollout, RolloutMemberView member) {
+        boolean ambiguous = member.name().isEmpty()
+                || rollout.members().stream()
+                        .anyMatch(other -> other.name().equals(member.name()) && !other.id().equals(member.id()));
+        return ambiguous ? formatMemberName(member) : NextStep.sanitizeName(member.name());
     }
 
     private static String formatMemberName(RolloutMemberView member) {

@@ -196,7 +196,7 @@ public final class SafeStop {
                 .map(MemberObservation::isLeader)
                 .orElse(false);
         if (!leader) {
-            run.reportProgress(node.label() + " is not the leader");
+            run.reportProgress(node.memberName() + " is not the leader");
             return;
         }
         LeadershipTransfer planned =
@@ -216,7 +216,7 @@ public final class SafeStop {
         }
         awaitConfirmation(planned);
         transfer = planned;
-        run.reportProgress("leadership transferred to " + targetLabel);
+        run.reportProgress("leadership transferred to " + cluster.name(planned.target()));
     }
 
     private void awaitConfirmation(LeadershipTransfer planned) throws OperationAbortedException, InterruptedException {

@@ -48,7 +48,7 @@ public final class StopOperation extends Operation {
             run.advance(Phase.STOPPED, "recording that the member is stopped for maintenance");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
-                    Notice.of(run.node().label() + " is stopped for maintenance.")
+                    Notice.of(run.node().memberName() + " is stopped for maintenance.")
                             .withDetail("No other member can be stopped until this one is started.")
                             .withNext(spell(Steps.START)));
         } catch (OperationAbortedException e) {
