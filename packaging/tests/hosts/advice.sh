@@ -305,7 +305,7 @@ scenario_advice_member_add_costs_quorum() {
 scenario_advice_client_urls_lead_to_localhost() {
     local name
     assert for_each_host append_setting ETCD_ADVERTISE_CLIENT_URLS=https://localhost:2379 && assert step_on_each 'systemctl restart etcd' &&
-        shows_first_screen host1 'only a loopback' && assert output_lacks 'etcd-agentctl health' || return 1
+        shows_first_screen host1 'only a loopback' && assert [ -z "$(printed_steps | grep -F 'etcd-agentctl health')" ] || return 1
     for name in "${cluster_hosts[@]}"; do sed -i '$d' "$(host_root "$name")$(settings_file)"; done
     assert step_on_each 'systemctl restart etcd' && assert restore_cluster_state
 }
@@ -368,7 +368,8 @@ shows_first_screen() {
     await 90 health_mentions "$1" "$2" || fail "health on $1 does not say '$2': $(ctl "$1" health)" || return 1
     output=$(on_host "$1" env -u COLUMNS etcd-agentctl health 2>&1)
     log "$1# etcd-agentctl health"$'\n'"$output"
-    assert [ "$(wc -l <<<"$output")" -le 24 ] && assert [ -z "$(grep -v '^ *[eE][tT][cC][dD]' <<<"$output" | grep '.\{81\}')" ] && output_lacks diagnose || return 1
+    assert [ "$(wc -l <<<"$output")" -le 24 ] && assert output_lacks 'do not fit' &&
+        assert [ -z "$(grep -v '^ *[eE][tT][cC][dD]' <<<"$output" | grep '.\{81\}')" ] && output_lacks diagnose || return 1
     output=$(ctl "$1" health 2>&1)
     return 0
 }

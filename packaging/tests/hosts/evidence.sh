@@ -25,7 +25,8 @@ scenario_evidence_unrelated_change_keeps_fix() {
 scenario_evidence_unrelated_change_and_port_in_use() {
     assert await 120 on_host_quietly host3 test -s /var/lib/etcd-agent/last-good.json && assert append_setting ETCD_MAX_WALS=7 host3 &&
         assert on_host host3 sh -c 'systemctl stop etcd; systemd-run --unit squatter --socket-property ListenStream=2380 sleep 600; systemctl start --no-block etcd' &&
-        mentions host3 'Undo that change Then: etcd-agentctl start.*ss -ltnp.*next step: etcd-agentctl health' || return 1
+        mentions host3 'Undo that change Then: etcd-agentctl start.*ss -ltnp' &&
+        assert prints_step 'next step: etcd-agentctl health' host3 health --detail || return 1
     # After a failed start, the agent keeps trying, and would refuse another.
     assert exits_with 1 ctl host3 start && mentions host3 'Undo that change Wait for the agent' && assert output_lacks 'etcd-agentctl start' &&
         assert remove_setting ETCD_MAX_WALS host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
@@ -110,7 +111,8 @@ scenario_evidence_has_no_secrets() {
     local name
     for name in ETCD_ROOT_PASSWORD ETCD_AUTH_TOKEN_SECRET VAULT_TOKEN; do append_setting "$name=made-up-secret" host3; done
     restart_with host3 DAEMON_ARGS=--auth-token=jwt,priv-key=made-up-secret && mentions host1 'Changed on host3' &&
-        mentions host3 'ETCD_ROOT_PASSWORD in .* was added' && assert output_lacks made-up-secret || return 1
+        mentions host3 'ETCD_ROOT_PASSWORD in .* was added' && assert output_lacks made-up-secret &&
+        assert screen_matches host3 ETCD_ROOT_PASSWORD --detail && assert output_lacks made-up-secret || return 1
     undo_setting host3 && assert await_idle_cluster && assert await 120 on_host_quietly host3 grep -q VAULT_TOKEN /var/lib/etcd-agent/last-good.json || return 1
     output=$(etcdctl_with_long_timeout host1 get --prefix /etcd-agent/
         for name in host1 host3; do on_host "$name" sh -c 'grep -r "" /var/lib/etcd-agent; journalctl -u etcd-agent; etcd-agentctl diagnose -o json'; done)
@@ -271,8 +273,9 @@ mentions() {
     log "$1# etcd-agentctl health (after $((SECONDS - start)) s)"$'\n'"$output"
 }
 
+# screen_matches HOST PATTERN [OPTION]
 screen_matches() {
-    output=$(ctl "$1" health 2>&1)
+    output=$(ctl "$1" health "${@:3}" 2>&1)
     tr -s '\n ' ' ' <<<"$output" | grep -iE -- "$2" >/dev/null || { sleep 1; return 1; }
 }
 
@@ -287,7 +290,7 @@ return_database() { run_printed_step "$1" chown && assert restart_etcd_at_once "
 
 has_last_good() { on_host_quietly "$1" test -s /var/lib/etcd-agent/last-good.json; }
 
-has_no_warning() { ! screen_matches "$1" 'Warning(:| [(]differences)'; }
+has_no_warning() { ! screen_matches "$1" 'Warning:|warning differences:' --detail; }
 
 last_good_differs() { [ "$(on_host "$1" cat /var/lib/etcd-agent/last-good.json)" != "$2" ] || { sleep 1; return 1; }; }
 

@@ -311,7 +311,7 @@ restart_is_canceled() { exits_with 1 restart_etcd "$1" && output_contains cancel
 guard_reports() {
     await 30 guard_status_has_reason "$1"
     output_contains 'was canceled' && output_contains "$2" || return 1
-    output=$(ctl "$1" health | grep 'Warning (guard)')
+    output=$(ctl "$1" health --detail | grep -E '^warning +guard:')
     output_contains "$2"
 }
 

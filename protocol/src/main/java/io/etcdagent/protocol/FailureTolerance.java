@@ -13,12 +13,17 @@ public record FailureTolerance(int members, int voters, int healthyVoters) {
 
     /** Returns a sentence such as "The cluster can tolerate 1 member failure (3 of 3 voters healthy)." */
     public String describe() {
+        return summarize() + " (" + healthyVoters + " of " + voters + (voters == 1 ? " voter" : " voters")
+                + " healthy).";
+    }
+
+    /** Returns that sentence without the counts and the final period. */
+    public String summarize() {
         String tolerance = switch (members) {
             case 0 -> "cannot tolerate a member failure";
             case 1 -> "can tolerate 1 member failure";
             default -> "can tolerate " + members + " member failures";
         };
-        return "The cluster " + tolerance + " (" + healthyVoters + " of " + voters
-                + (voters == 1 ? " voter" : " voters") + " healthy).";
+        return "The cluster " + tolerance;
     }
 }

@@ -169,7 +169,6 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertEquals(new CtlResult(5, """
                 Host host1 is unavailable: etcd.service has failed (Result: exit-code)
-                Cluster is healthy
                 """, ""), ctl("health"));
         assertEquals(
                 new CtlResult(5, "cluster may be unhealthy: failed to list members\n", ""),
@@ -195,7 +194,6 @@ final class InspectCommandsTest extends CtlFixture {
         CtlResult detail = ctl("health", "--detail");
 
         assertTrue(warnings.endsWith("""
-
                 Warning (fsync-latency): Message.
                 """), warnings);
         for (String text : List.of(

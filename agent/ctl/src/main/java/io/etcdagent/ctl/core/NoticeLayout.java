@@ -121,20 +121,21 @@ public final class NoticeLayout {
         distinct.forEach((text, step) -> lines.addAll(
                 distinct.size() > 1
                         ? formatStep(step, columns)
-                        : wrap("Next: " + decapitalize(text), step, INDENT.repeat(4), columns)));
+                        : wrap("Next: ", decapitalize(text), step, INDENT.repeat(4), columns)));
         return lines;
     }
 
     /** Formats one step of a list. */
     public static List<String> formatStep(NextStep step, int columns) {
-        return wrap(INDENT + step.text(), step, INDENT.repeat(3), columns);
+        return wrap(INDENT, step.text(), step, INDENT.repeat(3), columns);
     }
 
     /** Breaks a line that ends with the step's command, if it has one, anywhere before that command. */
-    private static List<String> wrap(String line, NextStep step, String indent, int columns) {
+    private static List<String> wrap(String label, String text, NextStep step, String indent, int columns) {
+        String line = label + text;
         String command = step.command();
         if (command == null || Paragraph.fits(line, columns)) {
-            return Paragraph.wrap(line, indent, columns);
+            return Paragraph.wrapMessage(label, text, indent, columns);
         }
         List<String> lines = new ArrayList<>(
                 Paragraph.wrap(line.substring(0, line.length() - command.length() - 1), indent, columns));

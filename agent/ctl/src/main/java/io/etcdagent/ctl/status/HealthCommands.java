@@ -56,7 +56,7 @@ public final class HealthCommands {
 
         @Option(
                 names = "--detail",
-                description = "Also show consequences, Raft positions, endpoints, and every check with its threshold")
+                description = "Show every problem, step and check, and the Raft positions and endpoints")
         private boolean detail;
 
         @Override
@@ -65,15 +65,17 @@ public final class HealthCommands {
                 return askAll(ctl);
             }
             HealthReport report = ctl.host().checkHealth();
-            print(ctl, ctl.isJson() ? report : ctl.steps().apply(report), detail, /* merged= */ false);
+            print(ctl, ctl.isJson() ? report : ctl.steps().apply(report), detail, ctl.hosts());
             return ExitCode.of(overallVerdict(report));
         }
 
-        private static void print(EtcdAgentCtl ctl, HealthReport report, boolean detail, boolean merged) {
+        private static void print(EtcdAgentCtl ctl, HealthReport report, boolean detail, List<AgentHost> hosts) {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(formatClassic(report));
             } else {
-                ctl.print(report, view -> HealthScreen.format(view, detail, merged, ctl.columns()));
+                HealthScreen screen = new HealthScreen(report, ctl.columns());
+                ctl.print(report, view -> detail ? screen.formatDetail() : screen.formatSummary(
+                        ctl.steps(hosts.get(0)).command(hosts, "health --detail"), hosts.size() > 1));
             }
         }
 
@@ -102,7 +104,7 @@ public final class HealthCommands {
                         steps.addAll(ctl.steps(host).apply(e.notice().next()));
                     }
                 });
-                print(ctl, summary.withSteps(summary.checks(), steps), /* detail= */ false, /* merged= */ true);
+                print(ctl, summary.withSteps(summary.checks(), steps), /* detail= */ false, ctl.hosts());
             }
             return ExitCode.of(overallVerdict(summary));
         }
@@ -112,7 +114,7 @@ public final class HealthCommands {
                 ctl.terminal().print(ctl.toJsonLine(report));
             } else {
                 ctl.terminal().print(Color.BOLD.apply("==> " + host.name() + " <=="));
-                print(ctl, ctl.steps(host).apply(report), /* detail= */ true, /* merged= */ false);
+                print(ctl, ctl.steps(host).apply(report), /* detail= */ true, List.of(host));
             }
         }
     }

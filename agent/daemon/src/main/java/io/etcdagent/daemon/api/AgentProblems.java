@@ -32,7 +32,7 @@ public record AgentProblems(
     /** Returns each problem with its remedy. Does not block. */
     List<Notice> find(ClusterView view, Spelling spelling) {
         Stream<Notice> setup = Stream.of(
-                        tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
+                        tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error),
                         listenerError.get(),
                         identity.findOutdatedPeerUrl(view).map(PeerUrlChange::describe))
                 .flatMap(Optional::stream)

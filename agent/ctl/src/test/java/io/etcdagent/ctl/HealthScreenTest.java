@@ -1,0 +1,161 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.protocol.client.FakeAgent.json;
+import org.junit.jupiter.params.provider.Arguments;
+import java.util.ArrayList;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.FailureTolerance;
+import io.etcdagent.protocol.HealthReport;
+import java.io.IOException;
+import java.util.List;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import org.junit.jupiter.params.provider.MethodSource;
+import io.etcdagent.protocol.NextStep;
+import org.junit.jupiter.params.ParameterizedTest;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.client.FakeAgent.Script;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.provider.ValueSource;
+import io.etcdagent.protocol.Verdict;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.Action.Show;
+
+/** Tests what the summary of {@code health} shows when there is more than fits a terminal. */
+final class HealthScreenTest extends CtlFixture {
+
+    private static final Reason DOWN = Reason.problem(ReasonKind.DIAGNOSIS, "e3 is down.")
+            .about(List.of("3"))
+            .withLogLine("read-only file system");
+    private static final NextStep IONICE = NextStep.forCaller("Raise its priority", "ionice -c2 -n0 -p $(pgrep -x etcd)");
+
+    private static Script report(List<Reason> reasons, List<CheckView> checks, List<NextStep> steps) {
+        boolean healthy = reasons.stream().noneMatch(reason -> reason.impact() == Reason.Impact.PROBLEM);
+        ClusterHealth cluster = new ClusterHealth(
+                "c", healthy ? Verdict.HEALTHY : Verdict.DEGRADED, List.of(), new FailureTolerance(1, 3, 3));
+        List<MemberHealth> members = Stream.of("1", "2", "3")
+                .map(id -> new MemberHealth(id, "e" + id, null, MemberVerdict.HEALTHY, false, false, 1, 1, 0, 0, "", null))
+                .toList();
+        return json(new HealthReport(cluster, members, ResponseFixtures.HEALTHY_NODE, null, null, checks, steps)
+                .withReasons(reasons));
+    }
+
+    private static CheckView warning(String id, String message) {
+        return new CheckView(id, CheckState.WARNING, message, 1.0, 1.0, "count", "", List.of(IONICE));
+    }
+
+    private static NextStep local(String purpose) {
+        return NextStep.here(purpose, Show.MEMBERS);
+    }
+
+    @Test
+    void health_incident_countsUnrelatedWarningsAndMinorSteps() throws IOException {
+        startAgent(report(
+                List.of(DOWN, Reason.warning(ReasonKind.FINDING, "e3 has exited.").about(List.of("3"))),
+                List.of(warning("fsync-latency", "Slow.")),
+                List.of(
+                        NextStep.manual("Undo that change"),
+                        local("Unless restored"),
+                        local("If restored").optional(),
+                        local("Look here").optional(),
+                        local("Look there").optional(),
+                        local("Last resort").onlyIf(NextStep.Condition.QUORUM_LOST))));
+
+        assertEquals("""
+                Cluster is degraded: e3 is down.
+                  etcd's log: read-only file system
+
+                NAME  VERDICT   ROLE   VERSION  DB SIZE
+                e1    healthy   voter  -        -
+                e2    healthy   voter  -        -
+                e3    degraded  voter  -        -
+                The cluster can tolerate 1 member failure.
+                2 other warnings, 2 other steps: etcd-agentctl health --detail
+                Next:
+                  Undo that change
+                  Unless restored: etcd-agentctl members
+                  If restored: etcd-agentctl members
+                  Last resort: etcd-agentctl members
+                """, ctl("health").out());
+    }
+
+    @Test
+    void health_warningsWithSameAdvice_showsItOnce() throws IOException {
+        startAgent(report(List.of(), List.of(warning("a", "Slow."), warning("b", "Slow.")), List.of()));
+
+        String out = ctl("health").out();
+
+        assertTrue(out.endsWith("Warning (a): Slow.\n  " + IONICE.text() + "\nWarning (b): Slow.\n"), out);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {
+        "setfacl -m u:etcd:x /etc/ssl/etcd",
+        "chgrp etcd /etc/ssl/etcd/ssl/member-1-key.pem && chmod g+r /etc/ssl/etcd/ssl/member-1-key.pem",
+        "/usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
+    })
+    void health_textEndsWithCommandOrLink_doesNotBreakIt(String end) throws IOException {
+        String text = "Cannot read a file: permission denied. Use: " + end;
+        startAgent(report(List.of(Reason.problem(ReasonKind.AGENT, text)), List.of(), List.of(NextStep.manual(text))));
+
+        assertEquals(2, ctl("health").out().lines().filter(line -> line.endsWith(end)).count());
+    }
+
+    @ParameterizedTest
+    @MethodSource("sizes")
+    void health_anyReport_fitsAndLosesNothing(int problems, int warnings, int steps, String filler) throws IOException {
+        List<Reason> reasons = new ArrayList<>();
+        List<CheckView> checks = new ArrayList<>();
+        List<NextStep> plan = new ArrayList<>();
+        for (int i = 0; i < problems; i++) {
+            reasons.add(Reason.problem(ReasonKind.FINDING, "<problem> " + filler).withLogLine("<quote> " + filler));
+        }
+        for (int i = 0; i < warnings; i++) {
+            reasons.add(Reason.warning(ReasonKind.AGENT, "<warning> " + filler));
+            checks.add(warning("check-" + i, "<warning> " + filler));
+        }
+        String command = "etcdctl" + " --option".repeat(10);
+        for (int i = 0; i < steps; i++) {
+            plan.add(NextStep.forCaller("Step " + i, command));
+        }
+        startAgent(report(reasons, checks, plan));
+
+        String out = ctl("health").out();
+        String detail = ctl("health", "--detail").out();
+
+        assertTrue(out.lines().mapToInt(line -> Math.max(1, (line.length() + 79) / 80)).sum() < 24, out);
+        assertTrue(out.lines().allMatch(line -> line.length() <= 80 || line.strip().equals(command)), out);
+        assertTrue(problems == 0 || (out.contains("degraded: <problem>") && out.contains("<quote>")), out);
+        assertTrue(steps == 5 || out.contains("\ne3 "), out);
+        assertEquals(steps > 5 ? 0 : steps, count(out, command), out);
+        assertEquals(steps > 5, out.contains("do not fit"), out);
+        long hidden = 2L * warnings - count(out, "Warning");
+        assertTrue(hidden == 0 || out.contains("\n" + hidden + " other warning"), out);
+        assertTrue(count(out, "<quote>") == problems || out.contains("health --detail"), out);
+        assertEquals(problems, count(detail, "<quote>"), detail);
+        assertEquals(2L * warnings, count(detail, "<warning>"), detail);
+        assertEquals(steps, count(detail, command), detail);
+    }
+
+    static List<Arguments> sizes() {
+        List<Arguments> sizes = new ArrayList<>();
+        for (String filler : List.of("short", "word ".repeat(400), "/path".repeat(50), "\u001b".repeat(40))) {
+            for (int steps : List.of(0, 2, 5, 9)) {
+                sizes.add(Arguments.of(0, 9, steps, filler));
+                sizes.add(Arguments.of(1, 0, steps, filler));
+                sizes.add(Arguments.of(9, 9, steps, filler));
+            }
+        }
+        return sizes;
+    }
+
+    private static long count(String screen, String text) {
+        return screen.lines().filter(line -> line.contains(text)).count();
+    }
+}
