@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import java.util.stream.Collectors;
+
 import io.etcdagent.daemon.observation.cluster.Rank;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
@@ -82,7 +84,7 @@ final class Assessor {
                 context.disruption(),
                 context.refusingPeers(),
                 context.peerUrlTaken(),
-                cause.map(match -> match.describe(evidence)).orElseGet(() -> evidence.notServing().message()),
+                cause.map(assessor::describe).orElseGet(() -> evidence.notServing().message()),
                 cause
                         .map(Match::failure)
                         .filter(failure -> failure.kind() != Failure.Kind.FINDING)
@@ -98,6 +100,14 @@ final class Assessor {
                 .filter(match -> match.local() && match.rank().harm() == Rank.Harm.OUTAGE)
                 .findFirst()
                 .or(() -> matches.stream().findFirst());
+    }
+
+    /** Describes the cause, and that the data is missing too. Fixing the cause alone would let etcd start without it. */
+    private String describe(Match cause) {
+        return Stream.concat(Stream.of(cause), matches.stream().filter(match -> match.failure().id() == DiagnosisId.WIPED))
+                .distinct()
+                .map(match -> match.describe(evidence))
+                .collect(Collectors.joining(" "));
     }
 
     /** Returns the settings that etcd's error concerns. The preflight names them where etcd does not. */

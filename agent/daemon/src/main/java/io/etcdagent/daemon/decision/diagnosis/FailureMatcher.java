@@ -161,21 +161,25 @@ final class FailureMatcher {
         }
         List<Match> relevantMatches = matches.stream()
                 .filter(match -> !isRedundant(match, matches, evidence))
-                .map(match -> isConsequence(match, matches, evidence) ? match.withHarm(Harm.IMPAIRMENT) : match)
+                .map(match -> isSecondary(match, matches, evidence) ? match.withHarm(Harm.IMPAIRMENT) : match)
                 .toList();
         return withFindings(withPreflight(relevantMatches, evidence), evidence).stream().sorted(ORDER).toList();
     }
 
     /**
-     * Returns whether another cause accounts for a failure. A member that has lost its data tries to bootstrap, and
+     * Returns whether a failure cannot be why the member does not serve. A warning of etcd does not stop its unit. A member that has lost its data tries to bootstrap, and
      * its objections to the initial settings end with its replacement.
      */
-    private static boolean isConsequence(Match candidate, List<Match> matches, Evidence evidence) {
+    private static boolean isSecondary(Match candidate, List<Match> matches, Evidence evidence) {
         if (candidate.failure().id() == DiagnosisId.NO_QUORUM) {
             return evidence.cluster().isQuorumLossExplained();
         }
-        return candidate.local()
-                && !candidate.failure().retry()
+        if (!candidate.proven()
+                && candidate.failure().severity() != Severity.FATAL
+                && matches.stream().anyMatch(other -> other.failure().kind() == Kind.UNIT_STATE && other.rank().harm() == Harm.OUTAGE)) {
+            return true;
+        }
+        return candidate.local() && !candidate.failure().retry()
                 && matches.subList(0, matches.indexOf(candidate)).stream()
                         .anyMatch(earlier -> earlier.failure().id() == DiagnosisId.WIPED);
     }

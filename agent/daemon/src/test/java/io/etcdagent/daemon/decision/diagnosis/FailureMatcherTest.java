@@ -330,11 +330,13 @@ final class FailureMatcherTest {
                 if (!quorum) {
                     fixture.cluster(FailureMatcherTest::loseQuorum);
                 }
-                DiagnosisReport diagnosis =
-                        FailureMatcher.of(fixture.disk(diskWithoutData(state)).evidence());
+                Evidence evidence = fixture.disk(diskWithoutData(state)).evidence();
+DiagnosisReport diagnosis = FailureMatcher.of(evidence);
 
-                assertEquals(WIPED.wireName(), cause(diagnosis).id(), diagnosis::toString);
-                assertEquals(RecoveryAdvice.RECOMMENDED, cause(diagnosis).recovery());
+// Only what systemd or etcd has stated goes first.
+FindingView wiped = diagnosis.findings().stream().dropWhile(finding -> finding.is(DiagnosisId.UNIT_SETUP_FAILED) || finding.is(SETTINGS_REJECTED)).findFirst().orElseThrow();
+assertEquals(WIPED.wireName(), wiped.id(), diagnosis::toString); assertEquals(RecoveryAdvice.RECOMMENDED, wiped.recovery());
+assertTrue(FailureMatcher.assess(evidence, true).cause().endsWith("The data of m1 is missing."));
                 assertFalse(steps(diagnosis).matches("(?s).*ctl start.*"), diagnosis::toString);
                 assertEquals(quorum, steps(diagnosis).contains("etcd-agentctl recover"), diagnosis::toString);
             }
@@ -400,8 +402,8 @@ final class FailureMatcherTest {
                         .forEach(member -> cluster.tlsFails(member, TlsFailure.CLIENT_REJECTED)))) {
             DiagnosisReport diagnosis =
                     FailureMatcher.of(healthy().cluster(obstacle).evidence());
-            assertTrue(cause(diagnosis).is(QUORUM_UNKNOWN), diagnosis::toString);
-            assertEquals("etcd-agent --check-config", diagnosis.next().get(0).command());
+            FindingView inferred = diagnosis.findings().get(cause(diagnosis).is(DiagnosisId.TLS_REJECTED) ? 1 : 0);
+assertTrue(inferred.is(QUORUM_UNKNOWN), diagnosis::toString); assertEquals("etcd-agent --check-config", diagnosis.next().get(0).command());
             assertFalse(steps(diagnosis).matches("(?s).*ctl (join|rebuild|recover).*"), diagnosis::toString);
         }
     }
@@ -444,7 +446,7 @@ final class FailureMatcherTest {
     @Test
     void diagnose_badSettingAndLostDisk_reportsBoth() {
         assertFindings(
-                List.of(WIPED, SETTINGS_REJECTED),
+                List.of(SETTINGS_REJECTED, WIPED),
                 crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).withLog(UNKNOWN_FLAG_LINE));
     }
 
@@ -455,7 +457,7 @@ final class FailureMatcherTest {
         EvidenceFixture fixture = crashLooping(3, 1)
                 .disk(diskWithoutData(DirectoryState.MISSING))
                 .withLog(CONFIGURING_LINE, LOADING_DATA_LINE, line);
-        assertFindings(List.of(WIPED, DATA_DIR_MISSING), fixture);
+        assertFindings(List.of(DATA_DIR_MISSING, WIPED), fixture);
 
         DiagnosisReport diagnosis = assertFindings(List.of(DATA_DIR_NOT_SET), fixture.setting("data-dir", ""));
 

@@ -26,7 +26,7 @@ final class PreflightDiagnosisTest {
         "stopped, IGNORED_SETTINGS, stopped preflight, START",
         "wiped, NO_DATA, wiped, RECOVER",
         "wiped, VOLUME_NOT_MOUNTED, volume-not-mounted, FIX_MANUALLY",
-        "wiped, SETTINGS_REJECTED, wiped preflight, FIX_MANUALLY"
+        "wiped, SETTINGS_REJECTED, preflight wiped, FIX_MANUALLY"
     })
     void diagnose_addsOnlyUnexplainedPreflightFindings(String state, Kind kind, String expected, RepairAction action) {
         EvidenceFixture fixture = state.equals("healthy")
