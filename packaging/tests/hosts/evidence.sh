@@ -262,6 +262,59 @@ scenario_evidence_finished_upgrade_is_not_undone() {
         assert restart_etcd_at_once host1 && assert restart_etcd_at_once host2 && return_database host3 && ends_incident
 }
 
+# kelseyhightower/kubernetes-the-hard-way#899. Once the member has served, the same empty directory is a loss.
+scenario_evidence_first_start_wrong_name() {
+    assert for_each_host reset_etcd_host && assert append_setting ETCD_NAME=host3.example.net host3 &&
+        assert for_each_host start_agent && assert for_each_host queue_etcd_start &&
+        advises_no_replacement host1 5 'host3 is down because its ETCD_NAME is not in ETCD_INITIAL_CLUSTER.*run on host3' &&
+        advises_no_replacement host3 5 'Next: Correct ETCD_NAME' && assert layout_debian host3 &&
+        advises_no_replacement host3 5 'Next: to start etcd' && assert run_printed host3 'systemctl start' && assert await_idle_cluster || return 1
+    assert reset_etcd_host host3 && assert start_agent host3 && mentions host3 'data of host3 is missing.*etcd-agentctl recover' &&
+        assert exits_with 0 ctl host3 recover --yes && ends_with_new_cluster
+}
+
+# etcd-io/etcd#8318
+scenario_evidence_first_start_no_address_in_certificates() {
+    local name
+    assert for_each_host reset_etcd_host || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert sign_certificate "member-$name" "DNS:$name,DNS:localhost" && assert copy_certificate "$name" "$name" || return 1
+    done
+    assert for_each_host queue_etcd_start && assert for_each_host start_agent &&
+        advises_no_replacement host3 4 "certificate.*NAME VERDICT.*Next: Reissue it with $(host_address host3)" || return 1
+    for name in "${cluster_hosts[@]}"; do assert reissue_certificate "$name" 30 || return 1; done
+    ends_with_new_cluster
+}
+
+# etcd-io/etcd#5139. host3 is corrected once the others have formed the cluster.
+scenario_evidence_first_start_tokens_differ() {
+    local name status=4
+    assert for_each_host reset_etcd_host || return 1
+    for name in "${cluster_hosts[@]}"; do append_setting "ETCD_INITIAL_CLUSTER_TOKEN=$name" "$name"; done
+    assert for_each_host queue_etcd_start && assert for_each_host start_agent || return 1
+    for name in "${cluster_hosts[@]}"; do
+        [ "$name" != host3 ] || { status=5 && assert await 30 member_is_healthy host1; } || return 1
+        advises_no_replacement "$name" "$status" 'different cluster IDs.*ETCD_INITIAL_CLUSTER_TOKEN.*systemctl stop' &&
+            assert layout_debian "$name" && assert on_host "$name" systemctl stop etcd &&
+            advises_no_replacement "$name" "$status" 'holds no write' && assert run_printed "$name" '\[ $(uname' &&
+            assert on_host "$name" sh -c "test -d $(data_directory)/member.unused-*" || return 1
+    done
+    ends_with_new_cluster
+}
+
+# openshift/openshift-ansible#6434. The agent first runs during the outage.
+scenario_evidence_sole_member_downgraded() {
+    assert for_each_host reset_etcd_host && member_settings host1 host1 >"$(host_root host1)$(settings_file)" &&
+        assert install_etcd host1 "$(etcd_directory 3.5)" && assert start_reset_etcd host1 && assert write_keys host1 /downgrade 3 &&
+        assert await 15 on_host_quietly host1 grep -qaF clusterVersion3.5 "$(data_directory)/member/snap/db" &&
+        assert on_host host1 systemctl stop etcd && assert install_etcd host1 "$(etcd_directory 3.4)" &&
+        assert queue_etcd_start host1 && assert start_agent host1 &&
+        advises_no_replacement host1 4 'older.*NAME VERDICT.*Next: install etcd 3.5' && assert install_etcd host1 "$(etcd_directory 3.5)" &&
+        mentions host1 'Next: to start' && run_printed_step host1 start && assert await 30 member_is_healthy host1 &&
+        assert exits_with 0 etcdctl_on host1 get /downgrade/3 && assert output_contains kept &&
+        assert reset_etcd_cluster true && assert for_each_host start_agent && ends_with_new_cluster
+}
+
 # --- Checks ----------------------------------------------------------------------------------------
 
 # mentions HOST PATTERN: like names_cause, but anywhere on the screen.
@@ -332,3 +385,17 @@ END_OF_SCRIPT
 repeat_request() { while :; do "$@"; sleep 1; done; }
 
 put_large_value() { head -c 1700000 /dev/zero | tr '\0' x | etcdctl_on "$1" put /app; }
+
+queue_etcd_start() { on_host "$1" systemctl start --no-block etcd; }
+
+# advises_no_replacement HOST STATUS PATTERN: waits for a screen of health, and checks its exit status and its steps.
+advises_no_replacement() {
+    mentions "$1" "$3" && assert exits_with "$2" ctl "$1" health && assert output_lacks 'etcd-agentctl recover' &&
+        assert output_lacks 'etcd-agentctl join' && assert output_lacks 'etcd-agentctl rebuild'
+}
+
+# Discards what the observer has seen of the former cluster, and has it watch a restart in the new one.
+ends_with_new_cluster() {
+    expected_down=(host3)
+    assert await_idle_cluster && assert collect_report && assert exits_with 0 ctl host3 restart --settle 0
+}

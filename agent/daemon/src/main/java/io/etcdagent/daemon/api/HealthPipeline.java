@@ -92,10 +92,11 @@ public record HealthPipeline(
 
     /**
      * Returns what was measured on this host. A failed connection of the agent explains one of etcd, and so does
-     * data for which the peers reject etcd. An alarm explains failing requests.
+     * data for which the peers may reject etcd. An alarm explains failing requests.
      */
     private List<Finding> hostFindings(ClusterView view) {
         boolean explained = view.findings().stream().anyMatch(Finding::isOutboundFailure)
+                || view.bootstrapping()
                 || preflight.latestReport().has(PreflightFinding.Kind.WRONG_DATA);
         return Stream.concat(
                         node.findings().stream()

@@ -103,7 +103,7 @@ public final class ClusterFixture {
                     downgradeEnabled);
             return new MemberObservation(
                     member,
-                    Optional.of(member.clientUrls().get(0)),
+                    member.clientUrls().stream().findFirst(),
                     Optional.of(status).filter(ignored -> !unreachable),
                     Optional.of("timed out").filter(ignored -> readFails && !unreachable),
                     Optional.of("refused").filter(ignored -> unreachable),
@@ -126,6 +126,7 @@ public final class ClusterFixture {
     private Optional<MemberId> local = Optional.of(id(1));
     private Set<MemberId> foreignAddresses = Set.of();
     private boolean hasMemberList = true;
+    private boolean bootstrapping;
     private Duration listAge = Duration.ZERO;
     private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
     private Optional<UnitState> unit = Optional.of(unit(UnitState.ActiveState.ACTIVE, Optional.of("run-2")));
@@ -285,6 +286,18 @@ public final class ClusterFixture {
 
     public ClusterFixture unstarted(int number, boolean learner) {
         return add(member(number, "", learner));
+    }
+
+    /** Makes the member an initial one that has never published its client URLs. */
+    public ClusterFixture neverJoined(int number) {
+        return add(new Member(id(number), "m" + number, List.of(peerUrl(number)), List.of(), false)).unreachable(number);
+    }
+
+    /** Makes all members wait for their first election. */
+    public ClusterFixture bootstrapping() {
+        bootstrapping = true;
+        IntStream.rangeClosed(1, members.size()).forEach(number -> unreachable(number, Liveness.ALIVE));
+        return listAge(Duration.ofMinutes(1));
     }
 
     public ClusterFixture voter(int number, String name) {
@@ -488,6 +501,7 @@ public final class ClusterFixture {
                 .otherClusters(otherClusters)
                 .findings(findings)
                 .absences(absent)
+                .bootstrapping(bootstrapping)
                 .build();
     }
 }

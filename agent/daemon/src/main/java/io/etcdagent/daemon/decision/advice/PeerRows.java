@@ -95,7 +95,7 @@ final class PeerRows extends Rows {
                         ? fix
                         : fix.or(Step.FIND_CAUSE.on(hosts(unexplained)).optional()))
                 .orElseGet(() ->
-                        isOnlyHidden(unexplained) ? checkClientAccess() : askHosts("To find the cause", unexplained));
+                        isOnlyHidden(unexplained) ? checkClientAccess() : investigate(unexplained));
         if (needsJoin() && state.member().isPresent() && !isServing()) {
             // A join replaces only its own host's member, and needs all others.
             plan = state.process() == ProcessState.DOWN
@@ -137,6 +137,17 @@ final class PeerRows extends Rows {
         return target.servingVoters().size() < quorumSize()
                 && members.stream()
                         .allMatch(member -> target.status(member.id()).isEmpty());
+    }
+
+    /** Refers to the members' hosts. That of a silent member that has never joined may not even exist. */
+    private Plan investigate(List<Member> members) {
+        if (!members.stream().allMatch(member -> member.hasNeverJoined() && target.liveness(member) == Liveness.UNKNOWN)) {
+            return askHosts("To find the cause", members);
+        }
+        return Plan.of(
+                RepairAction.DIAGNOSE,
+                Step.manual("Check that address in the setting ETCD_INITIAL_CLUSTER, its host and the firewalls"),
+                Step.FIND_CAUSE.on(hosts(members)).optional());
     }
 
     private static Plan checkClientAccess() {

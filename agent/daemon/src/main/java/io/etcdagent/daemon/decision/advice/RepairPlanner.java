@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.decision.assessment.FirstStart;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
@@ -43,6 +45,9 @@ public final class RepairPlanner {
         NOT_EXAMINED(planner -> planner.host.needsExamination(), planner -> planner.host.examine()),
         UNKNOWN_UNIT_STATE(
                 planner -> planner.state.process() == ProcessState.UNKNOWN, planner -> planner.host.checkUnit()),
+        FIRST_START(
+                planner -> planner.state.firstStart() != FirstStart.NO && !planner.host.mayBootstrap(),
+                planner -> planner.firstStart.plan()),
         CHANGED_PEER_URL(planner -> planner.peerUrlPlan.isPresent(), planner -> planner.peerUrlPlan.orElseThrow()),
         STOPPED(planner -> planner.host.couldServe(), planner -> planner.host.start()),
         BOOTSTRAP_LOOP(planner -> planner.host.mayBootstrap(), planner -> planner.host.stopRestartLoop()),
@@ -104,6 +109,7 @@ public final class RepairPlanner {
 
     private final Optional<Plan> peerUrlPlan;
     private final HostRows host;
+    private final FirstStartRows firstStart;
     private final OtherClusterRows otherClusters;
     private final QuorumRows quorum;
     private final DataRows data;
@@ -121,6 +127,7 @@ public final class RepairPlanner {
 
         this.peerUrlPlan = PeerUrlPlanner.plan(state, gates);
         this.host = new HostRows(state, gates);
+        this.firstStart = new FirstStartRows(state, gates);
         this.otherClusters = new OtherClusterRows(state, gates, peerUrlPlan);
         this.quorum = new QuorumRows(state, gates);
         this.data = new DataRows(state, gates);

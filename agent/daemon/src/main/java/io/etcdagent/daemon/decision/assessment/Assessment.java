@@ -43,6 +43,7 @@ public record Assessment(
         Optional<Member> member,
         Membership membership,
         Data data,
+        FirstStart firstStart,
         UniqueWrites uniqueWrites,
         StartVerdict start,
         ProcessState process,

@@ -54,6 +54,26 @@ public record DataContents(LocalData owner, Optional<Database> database, Optiona
         return new DataContents(owner, database, log);
     }
 
+    /**
+     * Returns whether the files are missing, or provably hold no more than etcd writes before its first election. Works
+     * while etcd is running, and reads only the beginning of any other WAL.
+     */
+    public static boolean isBlank(Path dataDirectory, Path walDirectory) {
+        if (!LocalData.endsBeforeFirstElection(walDirectory)) {
+            return false;
+        }
+        try {
+            // After the loss of its WAL, etcd bootstraps a new one beside the old database.
+            MvccStore.Info info = MvccStore.read(MemberFiles.databaseFile(dataDirectory), MvccStore::info)
+                    .value();
+            return info.revision() <= 1 && info.users() + info.roles() == 0;
+        } catch (NoSuchFileException e) {
+            return true;
+        } catch (IOException | CorruptionException | IllegalArgumentException e) {
+            return false;
+        }
+    }
+
     public boolean isStandalone() {
         return !owner.isAbsent() && database.filter(Database::standalone).isPresent();
     }

@@ -62,6 +62,24 @@ public record LocalData(State state, Optional<ClusterId> cluster, Optional<Membe
         }
     }
 
+    /**
+     * Returns whether the WAL is missing or has only the initial members, which a bootstrap appends in term 1. Every
+     * leader has a later term, and a restore adds a snapshot.
+     */
+    static boolean endsBeforeFirstElection(Path walDirectory) {
+        try (WalReader reader = WalReader.open(walDirectory, NO_LOCKS)) {
+            for (Optional<WalRecord> record = reader.next(); record.isPresent(); record = reader.next()) {
+                if ((record.get() instanceof WalRecord.Entry entry && (!entry.confChange() || entry.term() != 1))
+                        || (record.get() instanceof WalRecord.Snapshot snapshot && snapshot.index() != 0)) {
+                    return false;
+                }
+            }
+            return reader.corruption().isEmpty();
+        } catch (IOException e) {
+            return read(walDirectory).equals(NONE);
+        }
+    }
+
     public boolean isAbsent() {
         return state == State.ABSENT;
     }

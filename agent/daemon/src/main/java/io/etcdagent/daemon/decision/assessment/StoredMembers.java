@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.assessment;
 
+import java.nio.file.Path;
+
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -33,15 +35,16 @@ public final class StoredMembers implements Bootstrap {
             return Optional.empty();
         }
         try {
-            LocalData data = LocalData.read(settings.settings().walDirectory().value());
+            Path dataDirectory = settings.settings().dataDirectory().value();
+            Path walDirectory = settings.settings().walDirectory().value();
+            LocalData data = LocalData.read(walDirectory);
             if (data.state() != LocalData.State.PRESENT
                     || data.cluster().isEmpty()
                     || data.member().isEmpty()) {
                 return Optional.empty();
             }
             List<Member> members = MvccStore.read(
-                            MemberFiles.databaseFile(
-                                    settings.settings().dataDirectory().value()),
+                            MemberFiles.databaseFile(dataDirectory),
                             MvccStore::members)
                     .value()
                     .members()
@@ -52,9 +55,9 @@ public final class StoredMembers implements Bootstrap {
             // Other data says nothing about the cluster that this host is meant for. Debian's package leaves a cluster
             // of one.
             return list.find(data.member().get())
-                    .filter(owner -> members.size() > 1
+                    .filter(owner -> (members.size() > 1 || settings.initialPeers().isEmpty())
                             && ConfiguredMember.of(settings, Optional.empty()).sharesPeerUrl(owner))
-                    .map(owner -> new StoredCluster(list, owner.id()));
+                    .map(owner -> new StoredCluster(list, owner.id(), DataContents.isBlank(dataDirectory, walDirectory)));
         } catch (IOException | CorruptionException | IllegalArgumentException e) {
             log.debug("Cannot read the members from etcd's data: {}", e.getMessage());
             return Optional.empty();

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.assessment.FirstStart;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Host;
@@ -38,11 +40,13 @@ final class Assessor {
     private final Evidence evidence;
     private final List<Match> matches;
     private final Context context;
+    private final FirstStart firstStart;
 
     private Assessor(Evidence evidence, List<Match> matches) {
         this.evidence = evidence;
         this.matches = matches;
         this.context = evidence.context();
+        this.firstStart = FirstStartEvidence.judge(evidence);
     }
 
     /**
@@ -68,6 +72,7 @@ final class Assessor {
                 assessor.member(),
                 membership,
                 data,
+                assessor.firstStart,
                 context.uniqueWrites(),
                 StartSafety.judge(
                         context.preflight(),
@@ -94,12 +99,16 @@ final class Assessor {
 
     /** Returns the settings that etcd's error concerns. The preflight names them where etcd does not. */
     private List<ConfigItem> settingsInError(Data data) {
-        if (matches.stream()
-                .map(match -> match.failure().id())
-                .anyMatch(id -> id == DiagnosisId.DATA_DIR_MISSING || id == DiagnosisId.DATA_DIR_NOT_SET)) {
+        if (has(DiagnosisId.DATA_DIR_MISSING) || has(DiagnosisId.DATA_DIR_NOT_SET)) {
             return List.of(ConfigItem.setting("data-dir"));
         }
-        if (data != Data.USABLE && data != Data.UNKNOWN) {
+        if (firstStart != FirstStart.NO && has(DiagnosisId.CLUSTER_ID_MISMATCH)) {
+            return List.of(ConfigItem.setting("initial-cluster-token"), ConfigItem.setting("initial-cluster"));
+        }
+        if (firstStart != FirstStart.NO && has(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE)) {
+            return List.of(ConfigItem.setting("initial-cluster-state"));
+        }
+        if (firstStart == FirstStart.NO && data != Data.USABLE && data != Data.UNKNOWN) {
             return List.of();
         }
         return evidence.localConfig().stream()
@@ -109,12 +118,16 @@ final class Assessor {
                                 .filter(match -> match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED)
                                 .flatMap(match -> match.line().stream())
                                 .map(line -> config.settings().findMentioned(line)),
-                        context.preflight().restartBlockers().stream()
+                        FirstStartEvidence.relevantPreflight(evidence).restartBlockers().stream()
                                 .map(finding -> finding.findConcerned(config.settings()))))
                 .filter(names -> !names.isEmpty())
                 .findFirst()
                 .map(names -> names.stream().map(ConfigItem::setting).toList())
                 .orElse(List.of());
+    }
+
+    private boolean has(DiagnosisId id) {
+        return matches.stream().anyMatch(match -> match.failure().id() == id);
     }
 
     private Optional<ConfiguredMember.Membership> lookUp() {

@@ -42,6 +42,7 @@ import java.util.regex.Pattern;
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
  * @param removed whether the database file records the removal of its own member; read only while etcd is down
  * @param corruptAlarm whether the database file records an active CORRUPT alarm; read only while etcd is down
+ * @param blank whether the files are missing, or provably end before the first election
  */
 record DiskEvidence(
         Path directory,
@@ -57,7 +58,8 @@ record DiskEvidence(
         Optional<String> databaseCorruption,
         LocalData data,
         boolean removed,
-        boolean corruptAlarm) {
+        boolean corruptAlarm,
+        boolean blank) {
 
     enum DirectoryState {
         MISSING,

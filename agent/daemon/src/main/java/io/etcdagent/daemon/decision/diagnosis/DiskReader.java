@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.assessment.DataContents;
+
 import io.etcdagent.daemon.decision.assessment.CachedWalReader;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
@@ -117,7 +119,8 @@ public final class DiskReader {
                         && data.member()
                                 .filter(owner -> isRemoved(owner, databaseFile))
                                 .isPresent(),
-                etcdDown && hasCorruptAlarm(databaseFile));
+                etcdDown && hasCorruptAlarm(databaseFile),
+                snapshotIndex.isEmpty() && DataContents.isBlank(directory, walDirectory));
     }
 
     /**

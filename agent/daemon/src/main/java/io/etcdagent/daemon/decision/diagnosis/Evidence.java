@@ -129,9 +129,14 @@ record Evidence(
     }
 
     HostIdentity identity() {
+        Optional<ConfiguredMember> configured = localConfig.map(config -> ConfiguredMember.of(config, Optional.empty()));
+        Optional<MemberId> initial = FirstStartEvidence.findOwnEntry(this).map(Member::id);
+        if (initial.isPresent()) {
+            return new HostIdentity(HostIdentity.Basis.SETTINGS, initial, Optional.empty(), configured);
+        }
         return HostIdentity.find(
                 cluster(),
-                localConfig.map(config -> ConfiguredMember.of(config, Optional.empty())),
+                configured,
                 disk.flatMap(diskEvidence -> diskEvidence.walOwner(cluster())));
     }
 

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.assessment.FirstStart;
+
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.unitFailure;
@@ -576,6 +578,35 @@ final class FailureCatalog {
     private static final String REJECTED_CLIENT = "rejected connection on client endpoint";
 
     private FailureCatalog() {}
+
+    /** Returns the entries that can apply to a member. */
+    static List<Failure> entriesFor(Evidence evidence) {
+        return FirstStartEvidence.judge(evidence) == FirstStart.NO
+                ? ALL
+                : ALL.stream()
+                        .filter(entry -> entry.kind() != DATA && entry.kind() != SYMPTOM)
+                        .map(FailureCatalog::atFirstStart)
+                        .toList();
+    }
+
+    /** Returns what an entry means for a member that has never served, whose initial settings still count. */
+    private static Failure atFirstStart(Failure entry) {
+        Failure.Builder variant = failure(entry.id(), entry.severity()).thenRetry();
+        return switch (entry.id()) {
+            case CLUSTER_ID_MISMATCH ->
+                variant.preconditions(FirstStartEvidence::unconfirmed)
+                        .provenBy(DiskEvidence::clusterIdMismatch)
+                        .describe(
+                                "{member} and its peers have different cluster IDs, which etcd derives from ETCD_INITIAL_CLUSTER_TOKEN and ETCD_INITIAL_CLUSTER{difference}.")
+                        .nextStep("For one cluster ID, give all hosts the same token and list", Control.SETTINGS)
+                        .build(DO_NOT_MODIFY_QUORUM, NOT_RECOMMENDED);
+            case BOOTSTRAP_PEERS_UNREACHABLE ->
+                variant.describe("{member} has ETCD_INITIAL_CLUSTER_STATE=existing, but has reached no peer to join.")
+                        .nextStep("Only if the cluster is new, change that setting to new", Control.SETTINGS)
+                        .build(DO_NOT_FORCE, NOT_RECOMMENDED);
+            default -> entry;
+        };
+    }
 
     /** Returns the entries, with each {@link StatedError} at the start of those about settings. */
     private static List<Failure> withStatedErrors(Failure... entries) {

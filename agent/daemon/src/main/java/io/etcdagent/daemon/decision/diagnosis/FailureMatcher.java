@@ -111,7 +111,7 @@ final class FailureMatcher {
         Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(EtcdLog::quote);
         List<Match> matches = new ArrayList<>();
 
-        for (Failure failure : FailureCatalog.ALL) {
+        for (Failure failure : FailureCatalog.entriesFor(evidence)) {
             if (evaluate(failure.exclusions(), evidence).stream().anyMatch(ConditionResult::isMet)) {
                 continue;
             }
@@ -188,7 +188,7 @@ final class FailureMatcher {
 
     /** Adds the findings about etcd's next start, unless a failure already explains them. */
     private static List<Match> withPreflight(List<Match> failures, Evidence evidence) {
-        PreflightReport preflight = evidence.context().preflight();
+        PreflightReport preflight = FirstStartEvidence.relevantPreflight(evidence);
         boolean healthy = evidence.notServing().isUnmet();
         boolean dataDiagnosed = failures.stream().anyMatch(Match::forbidsStart);
         boolean exitQuoted = !healthy

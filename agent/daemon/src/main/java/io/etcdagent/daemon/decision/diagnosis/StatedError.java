@@ -3,7 +3,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Shell;
-import io.etcdagent.protocol.Action.Show;
+
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.Step;
@@ -39,14 +39,14 @@ enum StatedError {
         return new Failure.Builder(id, Failure.Severity.FATAL)
                 .logPatterns(regex)
                 .describe("{member} is down because " + Finding.describeCause(id) + "{error}.")
-                .nextStep(this::steps)
+                .nextStep(evidence -> steps())
                 .thenRetry()
                 .build(
                         "Do not wipe or replace the member, or disable TLS, to work around this.",
                         RecoveryAdvice.NOT_RECOMMENDED);
     }
 
-    private List<Step> steps(Evidence evidence) {
+    private List<Step> steps() {
         return switch (this) {
             case PORT ->
                 List.of(
@@ -61,13 +61,13 @@ enum StatedError {
                         "Check the configured files, and make them readable by etcd's user", Control.SETTINGS));
             case NAME ->
                 List.of(
-                        Step.here("List the member names", Show.MEMBERS),
+                        
                         Step.here("Correct ETCD_NAME or ETCD_INITIAL_CLUSTER", Control.SETTINGS));
             case PEER_URL ->
                 List.of(
-                        Step.here("List the peer URLs", evidence.etcdctl("member", "list")),
+                        
                         Step.here(
-                                "Correct ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER", Control.SETTINGS));
+                                "Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER", Control.SETTINGS));
         };
     }
 }

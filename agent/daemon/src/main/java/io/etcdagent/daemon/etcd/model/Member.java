@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.etcd.model;
 
+
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.util.List;
@@ -67,6 +68,14 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
     /** Returns whether the member has ever started. Until then, etcd lists it without a name. */
     public boolean isStarted() {
         return !name.isEmpty();
+    }
+
+    /**
+     * Returns whether this is an initial member that has never served. It has its name from initial-cluster, and publishes
+     * its client URLs before it serves. etcd permits a bootstrap by the same test (isMemberBootstrapped).
+     */
+    public boolean hasNeverJoined() {
+        return isStarted() && clientUrls.isEmpty();
     }
 
     /** Returns a name that identifies the member's host: the member name or, if unstarted, the host of its peer URL. */

@@ -44,6 +44,8 @@ import java.util.stream.Stream;
  * @param absences the members whose host may be permanently lost, with the time since they were last known to be alive
  * @param missingInitialPeers without a member list, the names in initial-cluster whose peer port is not open, provided
  *     that the others are no quorum
+ * @param bootstrapping whether this agent has never reached a member, and has the list from local data that ends before
+ *     the first election
  */
 public record ClusterView(
         Optional<MemberList> members,
@@ -62,7 +64,8 @@ public record ClusterView(
         List<OtherCluster> otherClusters,
         List<Finding> findings,
         Map<MemberId, Duration> absences,
-        List<String> missingInitialPeers) {
+        List<String> missingInitialPeers,
+        boolean bootstrapping) {
 
     /**
      * The maximum lag of a member that has caught up, in Raft entries. Statuses are read milliseconds apart and a busy
@@ -97,7 +100,8 @@ public record ClusterView(
                 .otherClusters(otherClusters)
                 .findings(findings)
                 .absences(absences)
-                .missingInitialPeers(missingInitialPeers);
+                .missingInitialPeers(missingInitialPeers)
+                .bootstrapping(bootstrapping);
     }
 
     /**
@@ -729,6 +733,14 @@ public record ClusterView(
             return Optional.of(label + " was not probed");
         }
         MemberStatus status = observation.status().orElse(null);
+        if (status == null && member.hasNeverJoined()) {
+            return Optional.of(label + " has not joined the cluster yet"
+                    + member.peerUrls().stream()
+                            .findFirst()
+                            .filter(url -> observation.liveness() != Liveness.ALIVE)
+                            .map(url -> ", and this host cannot connect to port " + UrlHost.port(url) + " of " + UrlHost.of(url))
+                            .orElse(""));
+        }
         if (status == null) {
             return Optional.of(
                     label + " is unreachable: " + observation.statusFailure().orElse("no client URL"));
@@ -769,6 +781,7 @@ public record ClusterView(
         private Map<MemberId, Duration> absences = Map.of();
 
         private List<String> missingInitialPeers = List.of();
+        private boolean bootstrapping;
 
         private Builder() {}
 
@@ -855,6 +868,11 @@ public record ClusterView(
             return this;
         }
 
+        public Builder bootstrapping(boolean bootstrapping) {
+            this.bootstrapping = bootstrapping;
+            return this;
+        }
+
         public Builder missingInitialPeers(List<String> missingInitialPeers) {
             this.missingInitialPeers = missingInitialPeers;
             return this;
@@ -897,7 +915,8 @@ public record ClusterView(
                     otherClusters,
                     allFindings(),
                     absences,
-                    missingInitialPeers);
+                    missingInitialPeers,
+                    bootstrapping);
         }
     }
 }

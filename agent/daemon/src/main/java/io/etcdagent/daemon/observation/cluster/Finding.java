@@ -293,7 +293,7 @@ public record Finding(
             case CORRUPT_AT_START, SUSPECTED_CORRUPT -> "its data may differ from that of its peers";
             case CRASHED_LOADING_DATA -> "etcd crashes while it loads its data";
             case NO_CERTIFICATE_FOR_HTTPS -> "it has no certificate for an HTTPS URL";
-            case NAME_NOT_IN_INITIAL_CLUSTER -> "its name is not in initial-cluster";
+            case NAME_NOT_IN_INITIAL_CLUSTER -> "its ETCD_NAME is not in ETCD_INITIAL_CLUSTER";
             case PEER_URL_NOT_IN_INITIAL_CLUSTER -> "its peer URL is not in initial-cluster";
             case INITIAL_CLUSTER_MISMATCH -> "its initial-cluster does not match the member list";
             case PEER_URL_MISMATCH -> "a peer URL in its settings differs from the member list";

@@ -249,7 +249,10 @@ public final class Verdicts {
                 .filter(voter -> isMissing(voter, view))
                 .toList();
         if (missing.isEmpty()) {
-            return Optional.of(view.quorum().describe());
+            return Optional.of(
+                    view.bootstrapping() && lacksQuorum(view)
+                            ? "This host has seen no leader since its data was created."
+                            : view.quorum().describe());
         }
         // A host on which only etcd is down would refuse the connections.
         boolean silent =
@@ -624,10 +627,11 @@ public final class Verdicts {
         boolean expected = additional.accountsFor(member, view)
                 || view.replacementCluster().isPresent()
                 || (view.quorum() == Quorum.UNKNOWN && additional.diagnosis().isPresent())
+                || view.bootstrapping()
                 || (member.isStarted() && isMissing(member, view))
                 || (lacksQuorum(view)
                         && (view.isLocal(member) || view.status(member.id()).isPresent()));
-        boolean silent = member.isStarted() && !view.isLocal(member) && view.liveness(member) == Liveness.UNKNOWN;
+        boolean silent = member.isStarted() && !member.hasNeverJoined() && !view.isLocal(member) && view.liveness(member) == Liveness.UNKNOWN;
         view.unavailableReason(member, view.name(member))
                 .map(message -> silent
                         ? view.name(member) + " is unreachable on all of its ports: its host is down or cut off"

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.observation.probe;
 
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -78,8 +80,12 @@ public final class ClusterProbe {
     /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
 
-    /** The members according to etcd's data, and the one that the data belongs to. */
-    public record StoredCluster(MemberList members, MemberId owner) {}
+    /**
+     * The members according to etcd's data, and the one that the data belongs to.
+     *
+     * @param blank whether the data ends before the first election
+     */
+    public record StoredCluster(MemberList members, MemberId owner, boolean blank) {}
 
     /**
      * Reads the members from etcd's data. This is the last resort of an agent that has never reached its cluster, as
@@ -340,7 +346,8 @@ public final class ClusterProbe {
         queryReplacements(responses, deadline);
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
         Optional<MemberList> reportedList = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
-        Optional<MemberList> list = reportedList.isPresent() ? reportedList : readStoredMembers(responses);
+        Optional<StoredCluster> stored = reportedList.isPresent() ? Optional.empty() : readStoredMembers();
+        Optional<MemberList> list = stored.isPresent() ? queryStoredMembers(stored.get(), unit, responses) : reportedList;
         if (reportedList.isEmpty()) {
             deadline = time.after(PROBE_TIMEOUT);
         }
@@ -376,6 +383,7 @@ public final class ClusterProbe {
                 .listAge(confirmed ? Duration.ZERO : cache.list().isPresent() ? cache.listAge() : STORED_LIST_AGE)
                 .listAgeAtStart(confirmed ? Duration.ZERO : cache.listAgeAtStart())
                 .missingInitialPeers(list.isPresent() ? List.of() : findMissingInitialPeers(time.after(CALL_TIMEOUT)))
+                .bootstrapping(stored.filter(StoredCluster::blank).isPresent() && isSilent(responses))
                 .localId(cache.localId())
                 .originalId(cache.originalId())
                 .foreignAddresses(Set.copyOf(foreignAddresses))
@@ -635,7 +643,7 @@ public final class ClusterProbe {
     /**
      * Fetches the member list from the peers in initial-cluster, and derives the local member ID from it. That serves an agent
      * that has never reached the local member, or whose member is a learner, which serves no list. The setting has only peer
-     * URLs, so the client URLs are guessed. A list is accepted only if it has one of those peer URLs.
+     * URLs, so the client URLs are guessed. A list is accepted only if it has one of those peer URLs, or this host's.
      */
     private Optional<MemberList> queryBootstrapPeers(Deadline deadline) throws InterruptedException {
         LocalMember local = settings.get().orElse(null);
@@ -654,7 +662,8 @@ public final class ClusterProbe {
                 .flatMap(Optional::stream)
                 .filter(list -> list.members().stream()
                         .flatMap(member -> member.peerUrls().stream())
-                        .anyMatch(local.initialPeers()::containsKey))
+                        .anyMatch(url -> local.initialPeers().containsKey(url)
+                                || (local.peerUrls().contains(url) && !EtcdSettings.isLoopbackOrWildcard(List.of(url)))))
                 .findFirst();
         confirmedList.ifPresent(list -> {
             cache.updateList(list);
@@ -688,40 +697,44 @@ public final class ClusterProbe {
                 cache.clusterId().orElseThrow(), status.memberId(), status.clusterId(), cache.file(), listedUrls));
     }
 
-    /**
-     * Returns the members in etcd's data, or the list that one of them confirms. The stored list is never cached, because the
-     * data may be replaced before the agent has seen any cluster. It is not used if a majority runs and none of it responds,
-     * which more likely means that the client URLs were guessed from a wrong endpoint.
-     */
-    private Optional<MemberList> readStoredMembers(Map<ProbeTarget, ProbeResponse> responses)
-            throws InterruptedException {
+    private Optional<StoredCluster> readStoredMembers() throws InterruptedException {
         LocalMember local = settings.get().orElse(null);
         if (local == null) {
             return Optional.empty();
         }
         URI endpoint = localEndpoint;
         List<Callable<Optional<StoredCluster>>> read = List.of(() -> bootstrap.read(local, endpoint));
-        Optional<StoredCluster> stored;
         try {
-            stored = executor.invokeAll(read, CALL_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+            return executor.invokeAll(read, CALL_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
                     .get(0)
                     .get();
         } catch (ExecutionException | CancellationException e) {
             log.debug("Cannot read the members from etcd's data", e);
             return Optional.empty();
         }
-        if (stored.isEmpty()) {
-            return Optional.empty();
         }
-        MemberList list = stored.get().members();
+
+    private static boolean isSilent(Map<ProbeTarget, ProbeResponse> responses) {
+        return responses.values().stream().allMatch(response -> response.status().isEmpty());
+    }
+
+    /**
+     * Returns the members in etcd's data, or the list that one of them confirms. The stored list is never cached, because the
+     * data may be replaced before the agent has seen any cluster. If a majority runs and none of it responds, the client URLs
+     * were probably guessed from a wrong endpoint. The list is then used only if the local etcd is known not to be ready.
+     */
+    private Optional<MemberList> queryStoredMembers(
+            StoredCluster stored, Optional<UnitState> unit, Map<ProbeTarget, ProbeResponse> responses)
+            throws InterruptedException {
+        MemberList list = stored.members();
         queryAll(
                 Optional.of(list.clusterId()),
-                remoteTargets(Optional.of(list.without(stored.get().owner()))),
+                remoteTargets(Optional.of(list.without(stored.owner()))),
                 responses,
                 time.after(CALL_TIMEOUT));
-        boolean silent = responses.values().stream()
-                .allMatch(response -> response.status().isEmpty());
-        if (silent
+        boolean notReady = stored.blank() || unit.filter(UnitState::isAwaitingReadiness).isPresent();
+        if (!notReady
+                && isSilent(responses)
                 && list.voters().stream()
                                 .filter(voter ->
                                         probeLiveness(voter.peerUrls(), time.after(PORT_TIMEOUT)) == Liveness.ALIVE)
@@ -729,7 +742,7 @@ public final class ClusterProbe {
                         >= list.quorum()) {
             return Optional.empty();
         }
-        cache.updateLocalId(stored.get().owner());
+        cache.updateLocalId(stored.owner());
         return responses.values().stream()
                 .flatMap(response -> response.confirmedList().stream())
                 .findFirst()

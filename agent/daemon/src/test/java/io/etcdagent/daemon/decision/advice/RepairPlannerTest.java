@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.decision.assessment.FirstStart;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.decision.advice.RepairPlanner.Row;
@@ -150,6 +152,7 @@ public final class RepairPlannerTest {
         SHORT_OUTAGE,
         CHANGED_SETTING,
         CHANGED_UNIT,
+        FIRST_START,
         MOVED_DATA
     }
 
@@ -413,6 +416,9 @@ public final class RepairPlannerTest {
                         target.find(ClusterFixture.id(1)),
                         world.membership(),
                         world.data(),
+                        world.complication() == Complication.FIRST_START && world.data() == Data.ABSENT
+                                ? FirstStart.CONFIRMED
+                                : FirstStart.NO,
                         new UniqueWrites(level, ""),
                         StartSafety.judge(
                                 PreflightReport.PASSED,

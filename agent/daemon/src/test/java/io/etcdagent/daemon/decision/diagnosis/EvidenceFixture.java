@@ -135,9 +135,7 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                segments > 0 ? PRESENT : LocalData.NONE,
-                false,
-                false);
+                segments > 0 ? PRESENT : LocalData.NONE, false, false, false);
     }
 
     static DiskEvidence diskWithoutData(DirectoryState state) {
@@ -186,9 +184,7 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                lastIndex > 0 ? PRESENT : LocalData.NONE,
-                false,
-                false));
+                lastIndex > 0 ? PRESENT : LocalData.NONE, false, false, false));
     }
 
     public EvidenceFixture uniqueWrites(UniqueWrites.Level level) {
@@ -210,9 +206,14 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                PRESENT,
-                false,
-                true));
+                PRESENT, false, true, false));
+    }
+
+    /** Gives m1 the files of a start that has ended before the first election. */
+    EvidenceFixture blankData(LocalData data) {
+        return disk(new DiskEvidence(DATA, DirectoryState.NOT_EMPTY, DATA.resolve("member/wal"), data.isAbsent() ? 0 : 1, true,
+                OptionalLong.empty(), OptionalLong.of(AMPLE_FREE_BYTES), Optional.empty(), Optional.empty(),
+                OptionalLong.empty(), Optional.empty(), data, false, false, true));
     }
 
     EvidenceFixture diskUnknown() {

@@ -144,6 +144,7 @@ final class ForgedLogTest {
                 Optional.empty(),
                 EvidenceFixture.PRESENT,
                 false,
+                false,
                 false);
 
         DiagnosisReport report = assertCause(
