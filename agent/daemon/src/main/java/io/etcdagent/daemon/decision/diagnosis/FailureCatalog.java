@@ -636,10 +636,12 @@ final class FailureCatalog {
         boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
                 || finding.kind() == PreflightFinding.Kind.CLUSTER_REPLACED
                 || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
-        Failure.Builder entry = failure(
-                        finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED
-                                ? DiagnosisId.VOLUME_NOT_MOUNTED
-                                : DiagnosisId.PREFLIGHT,
+        DiagnosisId id = switch (finding.kind()) {
+            case VOLUME_NOT_MOUNTED -> DiagnosisId.VOLUME_NOT_MOUNTED;
+            case NO_DATA -> healthy ? DiagnosisId.PREFLIGHT : DiagnosisId.WIPED;
+            default -> DiagnosisId.PREFLIGHT;
+        };
+        Failure.Builder entry = failure(id,
                         finding.blocksStart() ? FATAL : DEGRADED)
                 .describe(finding.message());
         if (!healthy
