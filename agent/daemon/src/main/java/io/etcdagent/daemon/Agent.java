@@ -1,5 +1,7 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.operation.member.EtcdctlFactory;
+
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
@@ -38,7 +40,6 @@ import io.etcdagent.daemon.decision.preflight.Preflight;
 import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
-import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
@@ -467,8 +468,7 @@ public final class Agent implements AutoCloseable {
                 connections,
                 this::endpoint,
                 this::listenUrls,
-                endpoint ->
-                        EtcdctlCommand.of(endpoint.map(List::of).orElseGet(latestView()::servingEndpoints), settings()),
+                new EtcdctlFactory(this::settings),
                 () -> host.preflight().check(cluster.checkedView()),
                 pendingRestart::check,
                 identity::configuredMember,

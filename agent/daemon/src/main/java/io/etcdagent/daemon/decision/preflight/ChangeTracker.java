@@ -173,6 +173,7 @@ public final class ChangeTracker {
         MemberSetup good = lastGood.get().orElseThrow();
         MemberSetup setup = readSetup(nextStart, view);
         List<Change> changes = new ArrayList<>(good.findChanges(setup));
+        List<ConfigItem> allChanged = items(changes);
         if (unit.mainPid() != 0 && pendingRestart.check(Optional.of(unit)).isPending()) {
             // The unit, the binary and the other variables are known only from their files, which this etcd predates.
             // The last reading tells which of their changes it runs with.
@@ -188,7 +189,7 @@ public final class ChangeTracker {
             return Optional.empty();
         }
         Suspicion suspicion = incident.flatMap(Incident::suspicion).orElse(Suspicion.SUSPECT);
-        if (!canGoBack(good, setup, nextStart, view)) {
+        if (!canGoBack(good, setup, allChanged, nextStart, view)) {
             // A move of the data can be undone by itself, and must be before that data is given up as lost.
             if (items(changes).stream().anyMatch(ConfigItem::locatesData)) {
                 changes.removeIf(change -> !change.item().locatesData());
@@ -207,8 +208,8 @@ public final class ChangeTracker {
      * Returns whether the last good setup would still pass the preflight. etcd has accepted it before, so only what can
      * have moved on is checked: the cluster version, the member list, and the TLS files.
      */
-    private boolean canGoBack(MemberSetup former, MemberSetup current, NextStart nextStart, ClusterView view) {
-        List<ConfigItem> changed = items(former.findChanges(current));
+    private boolean canGoBack(
+            MemberSetup former, MemberSetup current, List<ConfigItem> changed, NextStart nextStart, ClusterView view) {
         if ((changed.contains(ConfigItem.BINARY) || changed.contains(ConfigItem.IMAGE))
                 && !HostPreflight.isKnownToFitCluster(former.etcdVersion(), nextStart, view)) {
             return false;

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
+import io.etcdagent.daemon.operation.member.EtcdctlFactory;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
@@ -7,7 +9,6 @@ import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
-import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
@@ -95,7 +96,7 @@ public final class TestEngine {
                 connections,
                 fixture::endpoint,
                 List::of,
-                endpoint -> EtcdctlCommand.of(List.of(), Optional.empty()),
+                new EtcdctlFactory(Optional::empty),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),

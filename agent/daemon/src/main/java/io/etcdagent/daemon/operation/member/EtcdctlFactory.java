@@ -1,0 +1,24 @@
+package io.etcdagent.daemon.operation.member;
+
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
+import java.util.List;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.net.URI;
+
+import io.etcdagent.protocol.Action.Etcdctl;
+
+/** Builds etcdctl commands with the TLS files that etcd's settings name at the time of the call. */
+public final class EtcdctlFactory {
+
+    private final Supplier<Optional<LocalMember>> settings;
+
+    public EtcdctlFactory(Supplier<Optional<LocalMember>> settings) {
+        this.settings = settings;
+    }
+
+    Etcdctl create(List<URI> endpoints) {
+        return EtcdctlCommand.of(endpoints, settings.get());
+    }
+}
