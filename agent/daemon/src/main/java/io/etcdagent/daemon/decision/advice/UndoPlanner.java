@@ -220,21 +220,22 @@ final class UndoPlanner {
 
     private Plan undo(Optional<Step> apply) {
         List<ConfigItem> items = change.clues().items();
+        // Other changes beside a late move of the data may be repairs.
+        boolean partial = change.detail() == Suspicion.POSSIBLE_REPAIR && movesData() && items.size() > 1;
+        String purpose = partial ? "Undo the change of the data's location" : "Undo that change";
         NextStart.Pod pod = changedPod().orElse(null);
         if (pod != null) {
             // The kubelet applies a manifest at once, so undoing the change is a restart.
+            Step restore = partial
+                    ? Step.manual(purpose + " in " + pod.manifest())
+                    : Steps.restoreManifest(pod, state.host().node().host(), state.process() == ProcessState.SERVING);
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
                     isDown() || gates.stop().isEmpty() || canRestartWithoutGates()
-                            ? Steps.restoreManifest(
-                                    pod, state.host().node().host(), state.process() == ProcessState.SERVING)
-                            : Step.manual(
-                                    "Undo that change once the other members are healthy, because the kubelet then restarts etcd"));
+                            ? restore
+                            : Step.manual(purpose
+                                    + " once the other members are healthy, because the kubelet then restarts etcd"));
         }
-        // Other changes beside a late move of the data may be repairs.
-        String purpose = change.detail() == Suspicion.POSSIBLE_REPAIR && movesData() && items.size() > 1
-                ? "Undo the change of the data's location"
-                : "Undo that change";
         Step undo = items.contains(ConfigItem.UNIT)
                 ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
                 : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));

@@ -1,5 +1,10 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.etcd.settings.NextStart;
+import java.nio.file.Path;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
@@ -66,5 +71,24 @@ final class UndoAdviceTest {
                 .steps();
 
         assertEquals(expected, steps.get(0).purpose());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "POSSIBLE_REPAIR, ETCD_DATA_DIR ETCD_MAX_WALS, false",
+        "POSSIBLE_REPAIR, ETCD_DATA_DIR, true",
+        "SUSPECT, ETCD_DATA_DIR ETCD_MAX_WALS, true"
+    })
+    void plan_manifestMovesData_isRestoredUnlessItMayContainRepair(
+            Suspicion suspicion, String items, boolean restored) {
+        List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
+                .disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY))
+                .staticPod(new NextStart.Pod(KubeadmSpelling.MANIFEST, "", "", Path.of("/last-good.yaml"), List.of()))
+                .changed(
+                        suspicion,
+                        Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
+                .steps();
+
+        assertTrue(steps.get(0).text().contains(restored ? "/last-good.yaml" : "data's location"), steps::toString);
     }
 }
