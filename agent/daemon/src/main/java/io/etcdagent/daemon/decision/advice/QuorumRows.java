@@ -92,15 +92,19 @@ final class QuorumRows extends Rows {
      * lacks, after a promotion or a rollback, and etcd then waits for that voter forever.
      */
     private Plan reviveSoleVoter() {
-        if (state.process() != ProcessState.RUNNING || !isLongOutage()) {
+        if (!isStalled()) {
             return readLog();
         }
         return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To see what etcd is waiting for", Control.LOG))
                 .or(rebuild("Only if it waits for a member that is permanently lost"));
     }
 
-    private boolean isLongOutage() {
-        return target.quorum() != Quorum.UNKNOWN && target.outage().compareTo(LONG_OUTAGE) >= 0;
+    /** Returns whether the local etcd runs during a long outage, and has had the time to start. */
+    private boolean isStalled() {
+        return state.process() == ProcessState.RUNNING
+                && !state.starting()
+                && target.quorum() != Quorum.UNKNOWN
+                && target.outage().compareTo(LONG_OUTAGE) >= 0;
     }
 
     /**

@@ -24,6 +24,7 @@ import java.util.Optional;
  *     cluster}. The membership, the data and the unique writes are relative to it
  * @param member this host's entry in the member list of {@code target}
  * @param start whether etcd may be started with the data that it has
+ * @param starting whether a running etcd may only need more time to become ready
  * @param examined whether etcd's data and log were read
  * @param remedy the manual fix for the most severe fault that has one
  * @param disruption the disruption record of {@code target}
@@ -46,6 +47,7 @@ public record Assessment(
         UniqueWrites uniqueWrites,
         StartVerdict start,
         ProcessState process,
+        boolean starting,
         Intent intent,
         boolean examined,
         Optional<Remedy> remedy,

@@ -73,6 +73,7 @@ final class Assessor {
                         context.preflight(),
                         Optional.of(new Examination(evidence.cluster(), data, context.uniqueWrites()))),
                 assessor.process(),
+                evidence.isStarting(),
                 context.intent(),
                 examined,
                 assessor.remedy(membership),

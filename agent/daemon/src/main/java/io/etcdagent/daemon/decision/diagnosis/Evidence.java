@@ -338,6 +338,20 @@ record Evidence(
     }
 
     /**
+     * Returns whether etcd is loading its data, or has just been started. An automatic restart does not count, because
+     * systemd's start timeout keeps restarting an etcd that waits for a quorum.
+     */
+    boolean isStarting() {
+        return invocationLog().stage() == InvocationLog.Stage.LOADING_DATA
+                || observation
+                        .unit()
+                        .filter(unit -> !unit.isInRestartLoop())
+                        .flatMap(UnitState::since)
+                        .filter(since -> since.plus(CATCH_UP_TIMEOUT).isAfter(observation.observedAt()))
+                        .isPresent();
+    }
+
+    /**
      * Met if etcd has been running for longer than {@link #CATCH_UP_TIMEOUT}, and either has not become ready or fails
      * to serve although it follows a leader. A ready member that does not respond may just be rejecting this agent's
      * requests.

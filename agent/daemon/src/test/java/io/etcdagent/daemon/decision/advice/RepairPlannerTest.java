@@ -418,6 +418,7 @@ public final class RepairPlannerTest {
                                 PreflightReport.PASSED,
                                 Optional.of(new Examination(cluster, world.data(), new UniqueWrites(level, "")))),
                         world.process(),
+                        false,
                         intent,
                         world.complication() != Complication.NOT_EXAMINED,
                         world.remedy(),

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import java.util.Optional;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -15,7 +18,19 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests when members that run, but serve no reads, are offered a rebuild. */
 final class LongOutageAdviceTest {
-    private static final UnitState STARTING = EvidenceFixture.unit(ActiveState.ACTIVATING, "start", "success", 0, 0);
+    private static final UnitState STARTING = starting(Duration.ofHours(1), 0);
+
+    private static UnitState starting(Duration uptime, int restarts) {
+        return new UnitState(
+                ActiveState.ACTIVATING,
+                "start",
+                Optional.of("run"),
+                Optional.of(EvidenceFixture.NOW.minus(uptime)),
+                1,
+                ServiceResult.SUCCESS,
+                0,
+                restarts);
+    }
 
     private static void assertOffersRebuild(boolean expected, EvidenceFixture fixture) {
         List<NextStep> steps = fixture.steps();
@@ -53,5 +68,24 @@ final class LongOutageAdviceTest {
 
         assertEquals("Undo that change", fixture.steps().get(0).purpose());
         assertOffersRebuild(true, fixture);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "10, 0, starting etcd server, false",
+        "600, 0, starting an etcd server, false",
+        "10, 3, starting an etcd server, false",
+        "61, 0, starting etcd server, true",
+        "10, 3, starting etcd server, true"
+    })
+    void plan_soleVoterIsStartedAfterLongOutage_offersNoRebuildWhileItStarts(
+            int seconds, int restarts, String lastMessage, boolean expected) {
+        assertOffersRebuild(
+                expected,
+                EvidenceFixture.down(2, starting(Duration.ofSeconds(seconds), restarts))
+                        .withLog("{\"level\":\"info\",\"msg\":\"" + lastMessage + "\"}")
+                        .cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE)
+                                .removed(2)
+                                .listAge(Duration.ofHours(1))));
     }
 }
