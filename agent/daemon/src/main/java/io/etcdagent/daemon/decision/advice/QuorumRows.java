@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -169,12 +171,8 @@ final class QuorumRows extends Rows {
                 .rebuildSource()
                 .filter(source ->
                         latest.isEmpty() || !responds || source.backup().isPresent())
-                .ifPresent(source -> steps.add(Steps.previewRebuild(
-                        Place.WHOLE_CLUSTER,
-                        (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
-                                + (source.backup().isPresent() ? "a backup at" : "the surviving data, which here has")
-                                + " revision " + source.revision(),
-                        source.backup())));
+                .ifPresent(source -> steps.add(previewRebuild(
+                        Place.WHOLE_CLUSTER, latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,", source)));
         if (steps.isEmpty()) {
             return List.of(Steps.previewRebuild(
                             Place.WHOLE_CLUSTER,
@@ -195,7 +193,7 @@ final class QuorumRows extends Rows {
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
             // The voters that stand in the way are stopped only if none of them can be serving clients.
             if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
-                return List.of();
+                return rebuildWithoutStop();
             }
             List<Member> running = target.members().orElseThrow().voters().stream()
                     .filter(voter -> target.liveness(voter) == Liveness.ALIVE)
@@ -206,5 +204,28 @@ final class QuorumRows extends Rows {
                             .on(hosts(running)));
         }
         return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
+    }
+
+    /**
+     * Returns the rebuild from this host if it needs no other member to stop. Members with conflicting logs elect a
+     * leader but commit nothing, so waiting does not help. The dry run names any host that would lose less.
+     */
+    private List<Step> rebuildWithoutStop() {
+        if (!isStalled() || state.needsNewData() || !gates.rebuild(state.member()).isEmpty()) {
+            return List.of();
+        }
+        return state.host().rebuildSource().stream()
+                .map(source -> previewRebuild(Place.HERE, "Only if the running members cannot form a quorum. To", source)
+                        .onlyIf(Condition.QUORUM_LOST))
+                .toList();
+    }
+
+    private static Step previewRebuild(Place place, String introduction, RebuildSource source) {
+        return Steps.previewRebuild(
+                place,
+                introduction + " rebuild from "
+                        + (source.backup().isPresent() ? "a backup at" : "the surviving data, which here has")
+                        + " revision " + source.revision(),
+                source.backup());
     }
 }

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalData;
@@ -73,6 +75,7 @@ public final class EvidenceFixture {
     private UniqueWrites uniqueWrites = UniqueWrites.NONE;
     private Spelling spelling = new UnitSpelling("etcd.service");
     private Intent intent = Intent.NONE;
+    private Optional<RebuildSource> rebuildSource = Optional.empty();
     private PreflightReport preflight = PreflightReport.PASSED;
     private StartFailure startFailure = StartFailure.NONE;
     private List<String> currentLog = List.of();
@@ -215,6 +218,11 @@ public final class EvidenceFixture {
                 true));
     }
 
+    EvidenceFixture rebuildSource(RebuildSource source) {
+        rebuildSource = Optional.of(source);
+        return this;
+    }
+
     EvidenceFixture diskUnknown() {
         disk = Optional.empty();
         return this;
@@ -316,7 +324,7 @@ public final class EvidenceFixture {
                         Optional.empty(),
                         List.of(),
                         false,
-                        Optional.empty()),
+                        rebuildSource),
                 List.of());
     }
 

@@ -1,5 +1,11 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import java.util.stream.IntStream;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.Action.Control;
+
 import java.util.Optional;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 
@@ -87,5 +93,21 @@ final class LongOutageAdviceTest {
                         .cluster(cluster -> cluster.unreachable(1, Liveness.ALIVE)
                                 .removed(2)
                                 .listAge(Duration.ofHours(1))));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3, 1, 5, true", "5, 2, 5, true", "3, 1, 4, false", "3, 2, 60, false", "5, 3, 60, false"})
+    void plan_leaderCommitsNothing_offersRebuildOnlyBesideMinorityAndNoStop(
+            int size, int ready, int minutes, boolean expected) {
+        EvidenceFixture fixture = EvidenceFixture.down(size, STARTING)
+                .rebuildSource(new RebuildSource(Optional.empty(), 9))
+                .cluster(cluster -> {
+                    cluster.unreachable(1, Liveness.ALIVE).listAge(Duration.ofMinutes(minutes));
+                    IntStream.rangeClosed(2, 1 + ready).forEach(cluster::readFails);
+                    IntStream.rangeClosed(2 + ready, size).forEach(cluster::unreachable);
+                });
+
+        assertOffersRebuild(expected, fixture);
+        assertTrue(fixture.steps().stream().noneMatch(step -> step.is(Control.STOP)));
     }
 }
