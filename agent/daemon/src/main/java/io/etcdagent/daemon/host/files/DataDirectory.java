@@ -1,5 +1,10 @@
 package io.etcdagent.daemon.host.files;
 
+import java.nio.file.attribute.FileTime;
+import java.util.Map;
+import java.util.TreeMap;
+
+import java.util.NavigableMap;
 import static io.etcdagent.datadir.files.SafeFiles.deleteRecursively;
 
 import io.etcdagent.datadir.MemberFiles;
@@ -53,6 +58,7 @@ public final class DataDirectory {
     private static final String REBUILD_OWNER_PREFIX = "rebuild-on-";
 
     private static final String MEMBER = "member";
+    private static final Pattern OLD_MEMBER = Pattern.compile("member\\.removed-[\\w-]+");
     private static final String INHIBITOR = ".touch";
     private static final String STAGING = "staged-by-etcd-agent";
 
@@ -304,6 +310,21 @@ public final class DataDirectory {
                         existingPaths(directory.resolve(MEMBER + "." + suffix)),
                         hasSeparateWal() ? existingPaths(wal.resolve(suffix)) : Stream.empty())
                 .toList();
+    }
+
+    /** Returns the database file that was moved aside when the member left, unless the host has had a member since. */
+    public Optional<Path> findDatabaseAfterLeave() throws IOException {
+        if (!isStartBlockedBy(LEAVE_OWNER)) {
+            return Optional.empty();
+        }
+        NavigableMap<FileTime, Path> files = new TreeMap<>();
+        for (String name : MemberFiles.listNames(directory, OLD_MEMBER)) {
+            Path file = directory.resolve(name).resolve("snap/db");
+            if (exists(file)) {
+                files.put(SafeFiles.readAttributes(file).lastModifiedTime(), file);
+            }
+        }
+        return Optional.ofNullable(files.lastEntry()).map(Map.Entry::getValue);
     }
 
     private static Stream<Path> existingPaths(Path first) {

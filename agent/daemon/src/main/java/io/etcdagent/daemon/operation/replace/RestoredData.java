@@ -294,8 +294,22 @@ public final class RestoredData {
                         || (isQuickToCheck() && findCorruption(Optional.empty()).isPresent()));
         // A start without data leaves an empty database file, which has revision 1.
         return preferBackup || database.revision() <= 1
-                ? backup
+                ? backup.or(this::findDataAfterLeave)
                 : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
+    }
+
+    /** Returns the data of a member that has left, which may be the last copy. It is restored like a backup. */
+    private Optional<RebuildSource> findDataAfterLeave() {
+        try {
+            return data().findDatabaseAfterLeave()
+                    .map(file -> new RebuildSource(
+                            Optional.of(file),
+                            source(Optional.of(file.toString())).revision()))
+                    .filter(source -> source.revision() > 1);
+        } catch (IOException e) {
+            log.debug("Cannot look for old data: {}", e.toString());
+            return Optional.empty();
+        }
     }
 
     private boolean isQuickToCheck() {

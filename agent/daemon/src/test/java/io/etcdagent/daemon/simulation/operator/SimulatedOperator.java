@@ -326,8 +326,10 @@ public final class SimulatedOperator {
         if (rebuild == null) {
             return WriteSet.of(joinedCluster(task).or(this::chosenCluster).map(ServingCluster::data));
         }
-        String source = Objects.requireNonNullElse(rebuild.backup(), SimulatedDisk.DATA_DIRECTORY);
-        return WriteSet.union(task.host().orElseThrow().restorableCopies().stream()
+        // A member's copy is listed under the path of its WAL.
+        String source = Objects.requireNonNullElse(rebuild.backup(), SimulatedDisk.DATA_DIRECTORY + "/member/")
+                .replace("/snap/db", "/");
+        return WriteSet.union(task.host().orElseThrow().allCopies().stream()
                 .filter(copy -> copy.path().contains(source))
                 .map(copy -> copy.data().writes()));
     }

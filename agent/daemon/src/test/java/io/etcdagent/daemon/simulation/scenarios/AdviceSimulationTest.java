@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
+import io.etcdagent.daemon.simulation.etcd.WriteSet;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -357,6 +359,28 @@ class AdviceSimulationTest {
             }
             cluster.host1.restoreDataImage(image);
             cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, false", "3, false", "3, true"})
+    void lastCopyWasMovedAsideByLeave(int size, boolean hasOlderCopy) {
+        assertRepaired(size, cluster -> {
+            if (hasOlderCopy) {
+                cluster.run(cluster.host1, "leave", Outcome.SUCCEEDED);
+                cluster.fixture.settle();
+                cluster.run(cluster.host1, "join http://host2:2379", Outcome.SUCCEEDED);
+                cluster.fixture.settle();
+            }
+            WriteSet writes = WriteSet.of(cluster.host1.data());
+            cluster.run(cluster.host1, "leave", Outcome.SUCCEEDED);
+            cluster.fixture.settle();
+            assertFalse(cluster.advice(cluster.host1).toString().contains("restore"));
+
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.repair();
+
+            assertTrue(WriteSet.of(cluster.host1.data()).containsAll(writes));
         });
     }
 
