@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.StoredMembers;
+
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
@@ -68,9 +71,8 @@ final class QuorumRows extends Rows {
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
             // Waiting cannot help here. Only its own host can tell whether a running member still has its files.
-            plan = (otherVoters().isEmpty()
-                            ? Plan.of(RepairAction.REBUILD)
-                            : askHosts("To check the remaining data", otherVoters()))
+            List<Member> others = otherVoters().isEmpty() ? unlistedMembers() : otherVoters();
+            plan = (others.isEmpty() ? Plan.of(RepairAction.REBUILD) : askHosts("To check the remaining data", others))
                     .or(rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
             plan = reviveSoleVoter();
@@ -87,6 +89,17 @@ final class QuorumRows extends Rows {
                         .on(Place.EVERY_HOST)
                         .optional())
                 : plan;
+    }
+
+    /**
+     * Returns the members that only the local data lists, as after a rollback to an earlier cluster. They may have
+     * later data, and a rebuild is refused while they run.
+     */
+    private List<Member> unlistedMembers() {
+        return StoredMembers.findUnlisted(
+                state.host().rebuildSource().map(RebuildSource::storedMembers).orElse(List.of()),
+                target.members().orElseThrow().members(),
+                state.host().config().map(config -> ConfiguredMember.of(config, Optional.empty())));
     }
 
     /**

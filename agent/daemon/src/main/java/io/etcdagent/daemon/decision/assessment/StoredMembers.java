@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.assessment;
 
+import java.util.Collections;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -80,5 +83,29 @@ public final class StoredMembers implements Bootstrap {
                 member.peerUrls(),
                 List.of(LocalMember.guessClientUrl(peerUrl, localEndpoint)),
                 member.learner());
+    }
+
+    /**
+     * Returns the members of a database file that are neither on this host nor on that of a listed member. A restore by
+     * etcd 3.4 leaves the previous members in the file, so an unknown ID alone proves nothing.
+     */
+    public static List<Member> findUnlisted(
+            List<Member> stored, List<Member> listed, Optional<ConfiguredMember> local) {
+        return stored.stream()
+                .filter(member -> !member.peerUrls().isEmpty())
+                .filter(member -> local.isEmpty() || !isLocal(member, local.get()))
+                .filter(member -> listed.stream()
+                        .noneMatch(entry -> entry.id().equals(member.id())
+                                || entry.hostName().equals(member.hostName())
+                                || !Collections.disjoint(entry.peerUrls(), member.peerUrls())))
+                .toList();
+    }
+
+    /** Returns whether the entry is this host's own. A restore without --initial-cluster lists that at localhost. */
+    private static boolean isLocal(Member stored, ConfiguredMember local) {
+        return local.sharesPeerUrl(stored)
+                || local.name().equals(stored.name())
+                || (EtcdSettings.isLoopbackOrWildcard(stored.peerUrls())
+                        && !EtcdSettings.isLoopbackOrWildcard(local.peerUrls()));
     }
 }

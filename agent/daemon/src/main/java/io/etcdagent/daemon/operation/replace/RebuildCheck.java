@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.decision.assessment.StoredMembers;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
@@ -24,7 +26,6 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.HighWaterMark;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -297,32 +298,12 @@ public final class RebuildCheck {
     private List<Peer> peers(ClusterView cluster, Map<URI, String> configuredPeers, DataSource localData) {
         List<Member> listed = cluster.members().map(MemberList::members).orElse(List.of());
         Map<URI, String> unlisted = new TreeMap<>(listed.isEmpty() ? configuredPeers : Map.of());
-        for (Member stored : localData.members()) {
-            // A restore by etcd 3.4 leaves the previous members in the file, so an unknown ID alone proves nothing.
-            boolean known = localEtcd
-                            .configuredMember()
-                            .filter(local -> local.sharesPeerUrl(stored)
-                                    || local.name().equals(stored.name())
-                                    || isRestoredWithDefaults(stored, local))
-                            .isPresent()
-                    || listed.stream()
-                            .anyMatch(member -> member.id().equals(stored.id())
-                                    || member.hostName().equals(stored.hostName())
-                                    || !Collections.disjoint(member.peerUrls(), stored.peerUrls()));
-            if (!known && !stored.peerUrls().isEmpty()) {
-                unlisted.putIfAbsent(stored.peerUrls().get(0), stored.hostName());
-            }
-        }
+        StoredMembers.findUnlisted(localData.members(), listed, localEtcd.configuredMember())
+                .forEach(stored -> unlisted.putIfAbsent(stored.peerUrls().get(0), stored.hostName()));
         return Stream.concat(
                         listedPeers(cluster),
                         unlisted.entrySet().stream().map(peer -> probe(peer.getValue(), peer.getKey())))
                 .toList();
-    }
-
-    /** Returns whether the entry is this host's own, which a restore without --initial-cluster lists at localhost. */
-    private static boolean isRestoredWithDefaults(Member stored, ConfiguredMember local) {
-        return EtcdSettings.isLoopbackOrWildcard(stored.peerUrls())
-                && !EtcdSettings.isLoopbackOrWildcard(local.peerUrls());
     }
 
     private Stream<Peer> listedPeers(ClusterView cluster) {

@@ -293,9 +293,10 @@ public final class RestoredData {
                 && (backup.get().revision() > database.revision()
                         || (isQuickToCheck() && findCorruption(Optional.empty()).isPresent()));
         // A start without data leaves an empty database file, which has revision 1.
-        return preferBackup || database.revision() <= 1
+        Optional<RebuildSource> best = preferBackup || database.revision() <= 1
                 ? backup.or(this::findDataAfterLeave)
                 : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
+        return best.map(source -> new RebuildSource(source.backup(), source.revision(), database.members()));
     }
 
     /** Returns the data of a member that has left, which may be the last copy. It is restored like a backup. */

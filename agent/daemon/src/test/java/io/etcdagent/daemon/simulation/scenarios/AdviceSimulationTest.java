@@ -384,6 +384,31 @@ class AdviceSimulationTest {
         });
     }
 
+    @ParameterizedTest
+    @CsvSource({"true, true", "true, false", "false, true"})
+    void rebuiltMemberIsRolledBackToOldCluster_hostsInItsDataAreAskedFirst(boolean runs, boolean peerRuns) {
+        assertRepaired(5, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.fixture.hosts.stream().skip(2).forEach(cluster::lose);
+            cluster.fixture.settle();
+            cluster.runWithConsent(host, "etcd-agentctl rebuild");
+            host.restoreDataImage(image);
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+            if (!runs) {
+                host.unit().stopManually();
+            }
+            if (!peerRuns) {
+                cluster.lose(cluster.host2);
+            }
+            cluster.fixture.settle();
+
+            NextStep first = cluster.run(host, "diagnose", Outcome.SUCCEEDED).get(0);
+
+            assertEquals(List.of("host2", "host3", "host4", "host5"), first.where().hosts(), first::text);
+        });
+    }
+
     @Test
     void hostIsLostDuringMaintenance() {
         assertRepaired(3, cluster -> {
