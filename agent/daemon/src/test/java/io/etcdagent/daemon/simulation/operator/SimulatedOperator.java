@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.simulation.operator;
 
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+
 import io.etcdagent.daemon.simulation.etcd.EtcdData;
 import io.etcdagent.daemon.simulation.etcd.EtcdNode;
 import io.etcdagent.daemon.simulation.etcd.ServingCluster;
@@ -266,6 +269,7 @@ public final class SimulatedOperator {
             if (host == null) {
                 continue;
             }
+            Set<MemberId> membersBefore = listedMembers();
             Output output = run(host, task);
             boolean mutating = commands(task).stream().anyMatch(Command::isMutating);
             boolean accepted = output.outcome() != Outcome.REFUSED || output.asksForConsent();
@@ -276,7 +280,11 @@ public final class SimulatedOperator {
                 tasks.clear();
                 return Progress.BLOCKED;
             }
-            if (mutating && output.outcome() != Outcome.REFUSED && output.outcome() != Outcome.FAILED) {
+            // A suspended recovery fails, but it has removed its member, so the other hosts have new advice.
+            boolean changed = output.outcome() == Outcome.FAILED
+                    ? request(task, OperationKind.RECOVER).isPresent() && !listedMembers().containsAll(membersBefore)
+                    : output.outcome() != Outcome.REFUSED;
+            if (mutating && changed) {
                 recordChange(task);
                 tasks.clear();
                 tasks.addAll(toTasks(host, output.steps(), false));
@@ -295,6 +303,13 @@ public final class SimulatedOperator {
             }
         }
         return progress;
+    }
+
+    private Set<MemberId> listedMembers() {
+        return etcd.servingClusters().stream()
+                .flatMap(cluster -> cluster.data().members().members().stream())
+                .map(Member::id)
+                .collect(Collectors.toSet());
     }
 
     private Output run(SimulatedHost host, Task task) {

@@ -409,6 +409,17 @@ class AdviceSimulationTest {
         });
     }
 
+    /** The first recovery is advised only after the defragmentation has timed out, and is then suspended. */
+    @Test
+    void twoMembersAreWipedDuringDefragmentation() {
+        assertRepaired(5, cluster -> {
+            cluster.fixture.submit(cluster.host2, OperationRequest.of(OperationKind.DEFRAGMENT));
+            assertTrue(cluster.fixture.awaitPhase(cluster.host2, Phase.VERIFY));
+            cluster.wipe(cluster.host2);
+            cluster.wipe(cluster.host3);
+        });
+    }
+
     @Test
     void hostIsLostDuringMaintenance() {
         assertRepaired(3, cluster -> {
