@@ -116,7 +116,12 @@ final class UndoPlanner {
             return false;
         }
         return change.action() == RepairAction.START
-                || changedPod().map(NextStart.Pod::restorable).orElse(true);
+                || movesData()
+                || canRestoreManifest();
+    }
+
+    private boolean canRestoreManifest() {
+        return changedPod().map(NextStart.Pod::restorable).orElse(true);
     }
 
     /** Returns the static pod if all changes are in its manifest. */
@@ -220,8 +225,9 @@ final class UndoPlanner {
 
     private Plan undo(Optional<Step> apply) {
         List<ConfigItem> items = change.clues().items();
-        // Other changes beside a late move of the data may be repairs.
-        boolean partial = change.detail() == Suspicion.POSSIBLE_REPAIR && movesData() && items.size() > 1;
+        // A move of the data can be undone by itself. Other changes beside a late one may be repairs.
+        boolean partial = movesData()
+                && (!canRestoreManifest() || (change.detail() == Suspicion.POSSIBLE_REPAIR && items.size() > 1));
         String purpose = partial ? "Undo the change of the data's location" : "Undo that change";
         NextStart.Pod pod = changedPod().orElse(null);
         if (pod != null) {

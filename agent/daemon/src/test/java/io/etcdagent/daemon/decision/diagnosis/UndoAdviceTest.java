@@ -75,15 +75,16 @@ final class UndoAdviceTest {
 
     @ParameterizedTest
     @CsvSource({
-        "POSSIBLE_REPAIR, ETCD_DATA_DIR ETCD_MAX_WALS, false",
-        "POSSIBLE_REPAIR, ETCD_DATA_DIR, true",
-        "SUSPECT, ETCD_DATA_DIR ETCD_MAX_WALS, true"
+        "POSSIBLE_REPAIR, ETCD_DATA_DIR ETCD_MAX_WALS, true, false",
+        "POSSIBLE_REPAIR, ETCD_DATA_DIR, true, true",
+        "SUSPECT, ETCD_DATA_DIR, false, false",
+        "SUSPECT, ETCD_DATA_DIR ETCD_MAX_WALS, true, true"
     })
-    void plan_manifestMovesData_isRestoredUnlessItMayContainRepair(
-            Suspicion suspicion, String items, boolean restored) {
+    void plan_manifestMovesData_isRestoredOnlyIfThatIsSafe(
+            Suspicion suspicion, String items, boolean restorable, boolean restored) {
         List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
                 .disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY))
-                .staticPod(new NextStart.Pod(KubeadmSpelling.MANIFEST, "", "", Path.of("/last-good.yaml"), List.of()))
+                .staticPod(new NextStart.Pod(KubeadmSpelling.MANIFEST, "", "", Path.of("/last-good.yaml"), List.of(), restorable))
                 .changed(
                         suspicion,
                         Stream.of(items.split(" ")).map(ConfigItem::parse).toList())
