@@ -103,6 +103,19 @@ public final class RebuildGates {
                     || peer.commitIndex().orElse(0) > lag.sourceIndex().orElse(0);
         }
 
+        /**
+         * Returns whether enough voters run for a quorum, although none has formed. Their logs may conflict, in which
+         * case a lower index does not prove that the source has a peer's writes.
+         */
+        private boolean mayHaveConflictingLogs() {
+            return local.aliveVoter() && runningPeers() + 1 >= quorum;
+        }
+
+        private int runningPeers() {
+            return peers(peer -> peer.voter() && peer.liveness() == Liveness.ALIVE)
+                    .size();
+        }
+
         private List<Peer> peers(Predicate<Peer> filter) {
             return peers.stream().filter(filter).toList();
         }
@@ -219,11 +232,9 @@ public final class RebuildGates {
         if (context.restoresSoleMember()) {
             return pass("The cluster has no other member, and is down from the stop of this one until its start.");
         }
-        long runningPeers = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.ALIVE)
-                .size();
         return noQuorum(
                 cluster,
-                runningPeers,
+                context.runningPeers(),
                 context.local().aliveVoter() && mayServe(cluster, cluster.localMember()),
                 context.quorum());
     }
@@ -347,6 +358,9 @@ public final class RebuildGates {
             if (context.mayBeNewer(peer) || (peer.voter() && peer.commitIndex().isEmpty())) {
                 members.add(peer.host());
                 findings.add(peer.describe());
+            } else if (peer.voter() && peer.commitIndex().isPresent() && context.mayHaveConflictingLogs()) {
+                members.add(peer.host());
+                findings.add(peer.describe() + ", but its writes may differ");
             }
         }
         Optional<String> localLoss = findLocalLoss(context);

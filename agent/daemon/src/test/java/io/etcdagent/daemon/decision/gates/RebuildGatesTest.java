@@ -249,4 +249,14 @@ class RebuildGatesTest {
 
         assertHardFailure(GateId.UNIT_STATE);
     }
+
+    @Test
+    void checkLoss_runningMajorityFormsNoQuorum_requiresPeerThatLooksOlder() {
+        cluster.reportsLeader(1, MemberId.NONE);
+        peers = List.of(respondingPeer(2), unresponsivePeer(DEAD));
+        assertLoss("lost", "survivor");
+
+        useFiveMembers(respondingPeer(2));
+        assertLoss("lost");
+    }
 }
