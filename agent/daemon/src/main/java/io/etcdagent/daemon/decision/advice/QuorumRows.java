@@ -1,6 +1,10 @@
 package io.etcdagent.daemon.decision.advice;
 
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.decision.assessment.StoredMembers;
+
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
@@ -68,9 +72,8 @@ final class QuorumRows extends Rows {
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
             // Waiting cannot help here. Only its own host can tell whether a running member still has its files.
-            plan = (otherVoters().isEmpty()
-                            ? Plan.of(RepairAction.REBUILD)
-                            : askHosts("To check the remaining data", otherVoters()))
+            List<Member> others = otherVoters().isEmpty() ? unlistedMembers() : otherVoters();
+            plan = (others.isEmpty() ? Plan.of(RepairAction.REBUILD) : askHosts("To check the remaining data", others))
                     .or(rebuild("There is no quorum without this member"));
         } else if (otherVoters().isEmpty()) {
             plan = reviveSoleVoter();
@@ -90,19 +93,34 @@ final class QuorumRows extends Rows {
     }
 
     /**
+     * Returns the members that only the local data lists, as after a rollback to an earlier cluster. They may have
+     * later data, and a rebuild is refused while they run.
+     */
+    private List<Member> unlistedMembers() {
+        return StoredMembers.findUnlisted(
+                state.host().rebuildSource().map(RebuildSource::storedMembers).orElse(List.of()),
+                target.members().orElseThrow().members(),
+                state.host().config().map(config -> ConfiguredMember.of(config, Optional.empty())));
+    }
+
+    /**
      * Plans for the only known voter, which does not serve. Its data may list a voter that the cached member list
      * lacks, after a promotion or a rollback, and etcd then waits for that voter forever.
      */
     private Plan reviveSoleVoter() {
-        if (state.process() != ProcessState.RUNNING || !isLongOutage()) {
+        if (!isStalled()) {
             return readLog();
         }
         return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To see what etcd is waiting for", Control.LOG))
                 .or(rebuild("Only if it waits for a member that is permanently lost"));
     }
 
-    private boolean isLongOutage() {
-        return target.quorum() != Quorum.UNKNOWN && target.outage().compareTo(LONG_OUTAGE) >= 0;
+    /** Returns whether the local etcd runs during a long outage, and has had the time to start. */
+    private boolean isStalled() {
+        return state.process() == ProcessState.RUNNING
+                && !state.starting()
+                && target.quorum() != Quorum.UNKNOWN
+                && target.outage().compareTo(LONG_OUTAGE) >= 0;
     }
 
     /**
@@ -172,12 +190,8 @@ final class QuorumRows extends Rows {
                 .rebuildSource()
                 .filter(source ->
                         latest.isEmpty() || !responds || source.backup().isPresent())
-                .ifPresent(source -> steps.add(Steps.previewRebuild(
-                        Place.WHOLE_CLUSTER,
-                        (latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,") + " rebuild from "
-                                + (source.backup().isPresent() ? "a backup at" : "the surviving data, which here has")
-                                + " revision " + source.revision(),
-                        source.backup())));
+                .ifPresent(source -> steps.add(previewRebuild(
+                        Place.WHOLE_CLUSTER, latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,", source)));
         if (steps.isEmpty()) {
             return List.of(Steps.previewRebuild(
                             Place.WHOLE_CLUSTER,
@@ -198,7 +212,7 @@ final class QuorumRows extends Rows {
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
             // The voters that stand in the way are stopped only if none of them can be serving clients.
             if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
-                return List.of();
+                return rebuildWithoutStop();
             }
             List<Member> running = target.members().orElseThrow().voters().stream()
                     .filter(voter -> target.liveness(voter) == Liveness.ALIVE)
@@ -209,5 +223,28 @@ final class QuorumRows extends Rows {
                             .on(hosts(running)));
         }
         return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
+    }
+
+    /**
+     * Returns the rebuild from this host if it needs no other member to stop. Members with conflicting logs elect a
+     * leader but commit nothing, so waiting does not help. The dry run names any host that would lose less.
+     */
+    private List<Step> rebuildWithoutStop() {
+        if (!isStalled() || state.needsNewData() || !gates.rebuild(state.member()).isEmpty()) {
+            return List.of();
+        }
+        return state.host().rebuildSource().stream()
+                .map(source -> previewRebuild(Place.HERE, "Only if the running members cannot form a quorum. To", source)
+                        .onlyIf(Condition.QUORUM_LOST))
+                .toList();
+    }
+
+    private static Step previewRebuild(Place place, String introduction, RebuildSource source) {
+        return Steps.previewRebuild(
+                place,
+                introduction + " rebuild from "
+                        + (source.backup().isPresent() ? "a backup at" : "the surviving data, which here has")
+                        + " revision " + source.revision(),
+                source.backup());
     }
 }

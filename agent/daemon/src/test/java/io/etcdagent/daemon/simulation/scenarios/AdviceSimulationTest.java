@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
+import io.etcdagent.daemon.simulation.etcd.WriteSet;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -357,6 +359,64 @@ class AdviceSimulationTest {
             }
             cluster.host1.restoreDataImage(image);
             cluster.fixture.await("the host is up", cluster.host1::isAgentResponsive);
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, false", "3, false", "3, true"})
+    void lastCopyWasMovedAsideByLeave(int size, boolean hasOlderCopy) {
+        assertRepaired(size, cluster -> {
+            if (hasOlderCopy) {
+                cluster.run(cluster.host1, "leave", Outcome.SUCCEEDED);
+                cluster.fixture.settle();
+                cluster.run(cluster.host1, "join http://host2:2379", Outcome.SUCCEEDED);
+                cluster.fixture.settle();
+            }
+            WriteSet writes = WriteSet.of(cluster.host1.data());
+            cluster.run(cluster.host1, "leave", Outcome.SUCCEEDED);
+            cluster.fixture.settle();
+            assertFalse(cluster.advice(cluster.host1).toString().contains("restore"));
+
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.repair();
+
+            assertTrue(WriteSet.of(cluster.host1.data()).containsAll(writes));
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, true", "true, false", "false, true"})
+    void rebuiltMemberIsRolledBackToOldCluster_hostsInItsDataAreAskedFirst(boolean runs, boolean peerRuns) {
+        assertRepaired(5, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.fixture.hosts.stream().skip(2).forEach(cluster::lose);
+            cluster.fixture.settle();
+            cluster.runWithConsent(host, "etcd-agentctl rebuild");
+            host.restoreDataImage(image);
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+            if (!runs) {
+                host.unit().stopManually();
+            }
+            if (!peerRuns) {
+                cluster.lose(cluster.host2);
+            }
+            cluster.fixture.settle();
+
+            NextStep first = cluster.run(host, "diagnose", Outcome.SUCCEEDED).get(0);
+
+            assertEquals(List.of("host2", "host3", "host4", "host5"), first.where().hosts(), first::text);
+        });
+    }
+
+    /** The first recovery is advised only after the defragmentation has timed out, and is then suspended. */
+    @Test
+    void twoMembersAreWipedDuringDefragmentation() {
+        assertRepaired(5, cluster -> {
+            cluster.fixture.submit(cluster.host2, OperationRequest.of(OperationKind.DEFRAGMENT));
+            assertTrue(cluster.fixture.awaitPhase(cluster.host2, Phase.VERIFY));
+            cluster.wipe(cluster.host2);
+            cluster.wipe(cluster.host3);
         });
     }
 
