@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.etcd.settings;
 
+import java.nio.file.Files;
+
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
@@ -127,15 +129,14 @@ public record LocalMember(
     }
 
     /**
-     * Returns the client certificate if one is required. etcd requires one whenever a client CA is configured
+     * Returns the client certificate. etcd requires one whenever a client CA is configured
      * (client/pkg/transport/listener.go). The candidates are etcd's own client certificate, its server certificate if
      * that allows client authentication, and etcdctl's certificate.
      */
     private static Optional<KeyPairFiles> chooseClientCertificate(
             EtcdSettings settings, EtcdCommand command, Map<Path, CertificateFile> certificates) {
-        if (settings.path("trusted-ca-file").isEmpty() && !settings.isEnabled("client-cert-auth")) {
-            return Optional.empty();
-        }
+        // Other members may require one even if this one does not. It is then used only if it is known to be usable.
+        boolean required = settings.path("trusted-ca-file").isPresent() || settings.isEnabled("client-cert-auth");
         List<KeyPairFiles> pairs = Stream.of(
                         pair(settings.path("client-cert-file"), settings.path("client-key-file")),
                         pair(settings.path("cert-file"), settings.path("key-file")),
@@ -149,9 +150,10 @@ public record LocalMember(
                                 certificates.get(pair.certificate().value()))
                         .flatMap(CertificateFile::first)
                         .map(CertificateInfo::clientAuthentication)
-                        .orElse(true))
+                        .orElse(required))
+                .filter(pair -> required || Files.isReadable(pair.key().value()))
                 .findFirst()
-                .or(() -> pairs.stream().findFirst());
+                .or(() -> required ? pairs.stream().findFirst() : Optional.empty());
     }
 
     private static Optional<KeyPairFiles> pair(

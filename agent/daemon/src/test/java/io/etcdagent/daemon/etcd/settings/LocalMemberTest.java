@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.etcd.settings;
 
+import java.nio.file.Files;
+import java.io.IOException;
+import org.junit.jupiter.api.io.TempDir;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -203,9 +207,25 @@ class LocalMemberTest {
         assertEquals(Optional.of(Path.of("/pki/admin-key.pem")), member().key().map(SourcedValue::value));
     }
 
+    /** The other members may still require it. */
+    @ParameterizedTest
+    @CsvSource({"true, key.pem, true", "false, key.pem, false", "true, missing.pem, false"})
+    void of_clientAuthDisabled_presentsUsableCertificate(
+            boolean clientAuthentication, String key, boolean expected, @TempDir Path directory) throws IOException {
+        Files.createFile(directory.resolve("key.pem"));
+        set(
+                "ETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379",
+                "ETCD_CERT_FILE=/pki/server.pem",
+                "ETCD_KEY_FILE=" + directory.resolve(key),
+                "ETCD_PEER_TRUSTED_CA_FILE=/pki/ca.pem");
+        addCertificate("/pki/server.pem", clientAuthentication, "10.0.0.1");
+
+        assertEquals(expected, member().certificate().isPresent());
+    }
+
     /** etcd requires client certificates only if it has a client CA. */
     @Test
-    void of_clientAuthDisabled_usesNoCertificate() {
+    void of_clientAuthDisabledAndCertificateUnreadable_usesNone() {
         set(
                 "ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.1:2379",
                 "ETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379",
