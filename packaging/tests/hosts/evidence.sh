@@ -35,15 +35,42 @@ scenario_evidence_read_only_volume() {
     assert make_leader host1 && assert on_host host3 sh -ec "systemctl stop etcd
             mount --bind -o ro $(data_directory) $(data_directory); systemctl start --no-block etcd" &&
         mentions host3 'cannot read or write .*: read-only file system.*findmnt -T' && assert output_lacks chown &&
-        assert output_lacks '"msg"' && mentions host1 'host3 is down because etcd cannot access its files: read-only file system' &&
+        assert output_lacks '"msg"' && mentions host1 'host3 is down because its data is unreadable or unwritable: read-only file system' &&
         assert on_host host3 sh -ec "umount -l $(data_directory); systemctl reset-failed etcd; systemctl restart etcd" && ends_incident
 }
 
 scenario_evidence_failed_preparation() {
     assert make_leader host1 && assert add_drop_in host3 etcd.service '[Service]' ExecStartPre=/bin/false &&
         assert on_host host3 systemctl restart --no-block etcd && mentions host3 'ExecStartPre=/bin/false exited with status 1' &&
-        mentions host1 'host3 is down because systemd cannot run etcd' && assert remove_drop_ins host3 etcd.service &&
+        mentions host1 'host3 is down because systemd cannot run etcd: ExecStartPre=' && assert remove_drop_ins host3 etcd.service &&
         assert on_host host3 sh -ec 'systemctl reset-failed etcd; systemctl restart etcd' && ends_incident
+}
+
+# Each mistake replaces the one before, and the member does not work in between.
+scenario_evidence_mistakes_in_a_row() {
+    assert await 120 has_last_good host3 && assert make_leader host1 && assert on_host host3 systemctl stop etcd &&
+        start_with_drop_in '[Unit]' ConditionPathExists=/missing && mentions host1 'a condition of its unit.*ConditionPathExists=' &&
+        mentions host3 'Next: Undo that change, and reload' &&
+        start_with_drop_in '[Service]' WorkingDirectory=/missing && mentions host1 200/CHDIR &&
+        start_with_drop_in '[Service]' LimitNOFILE=128 && mentions host1 'open files.*LimitNOFILE=' || return 1
+    assert remove_drop_ins host3 etcd.service && restart_with host3 ETCD_DATA_DIR=/var/lib/etcd/second &&
+        mentions host3 'ETCD_DATA_DIR in .*Next: Undo that change' && undo_setting host3 && ends_incident
+}
+
+scenario_evidence_start_never_completes() {
+    assert await 120 has_last_good host3 && assert make_leader host1 && assert on_host host3 systemctl stop etcd &&
+        start_with_drop_in '[Service]' Type=forking TimeoutStartSec=15 && mentions host3 'needs Type=notify' &&
+        assert output_lacks 'member was removed' && mentions host1 'host3.*(timeout|timed out)' &&
+        assert on_host host3 systemctl stop etcd && assert remove_drop_ins host3 etcd.service &&
+        assert restart_etcd_at_once host3 && ends_incident
+}
+
+scenario_evidence_client_authentication_off_on_one_host() {
+    assert make_leader host1 && assert on_host host3 sh -ec "cp $(settings_file) /root/settings
+            sed -i -E '/^ETCD_(CLIENT_CERT_AUTH|TRUSTED_CA_FILE)=/d' $(settings_file)
+            systemctl reset-failed; systemctl restart etcd; systemctl restart etcd-agent" &&
+        mentions host3 'Cluster is healthy.*clients by certificate differs' &&
+        assert on_host host3 sh -ec "cp /root/settings $(settings_file); systemctl restart etcd; systemctl restart etcd-agent" && ends_incident
 }
 
 # Data that has yet to be moved is not lost, whether the setting is changed before the stop or after it.
@@ -294,6 +321,9 @@ last_good_differs() { [ "$(on_host "$1" cat /var/lib/etcd-agent/last-good.json)"
 # --- Faults ----------------------------------------------------------------------------------------
 
 restart_etcd_at_once() { on_host "$1" sh -c 'systemctl reset-failed; systemctl restart --no-block etcd'; }
+
+# start_with_drop_in LINE…: on host3, in place of the previous drop-in.
+start_with_drop_in() { assert add_drop_in host3 etcd.service "$@" && assert restart_etcd_at_once host3; }
 
 # restart_with HOST SETTING
 restart_with() { append_setting "$2" "$1" && assert restart_etcd_at_once "$1"; }

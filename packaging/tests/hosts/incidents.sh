@@ -110,7 +110,7 @@ scenario_incident_rolled_back_disk() {
 # etcd-io/etcd#4637, kubernetes-sigs/kubespray#980
 scenario_incident_root_owned_files() {
     assert on_host host3 sh -c "systemctl stop etcd; chown root $(data_directory)/member/snap/db; systemctl start --no-block etcd" &&
-        names_cause host1 'host3 is down because etcd cannot access its files' && expected_status='[45]' run_printed_step host1 &&
+        names_cause host1 'host3 is down because its data is unreadable or unwritable' && expected_status='[45]' run_printed_step host1 &&
         run_printed_step host3 chown && follow_advice host3 diagnose && ends_incident
 }
 

@@ -60,7 +60,7 @@ final class UndoPlanner {
                 .localChange()
                 .map(change -> new UndoPlanner(state, gates, change))
                 .filter(UndoPlanner::couldBeCause)
-                .filter(planner -> !planner.mayBeRepair())
+                .filter(planner -> !planner.mayBeRepair() || planner.isOnlyClue(otherwise))
                 .filter(UndoPlanner::canUndo)
                 .map(planner -> planner.undoOr(otherwise));
     }
@@ -87,7 +87,7 @@ final class UndoPlanner {
 
     /** Returns false for a fault of the host that has nothing to do with what was changed. */
     private boolean couldExplain(DiagnosisId failure) {
-        List<ConfigItem> items = change.clues().items();
+        List<ConfigItem> items = suspects();
         return switch (failure) {
             case DATA_UNREADABLE, DATABASE_LOCKED -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
             case DISK_FULL, DISK_FAILING, PORT_IN_USE, ADDRESS_NOT_AVAILABLE, KILLED ->
@@ -102,8 +102,36 @@ final class UndoPlanner {
     private boolean mayBeRepair() {
         return change.detail() == Suspicion.POSSIBLE_REPAIR
                 && change.action() != RepairAction.START
-                && !change.clues().items().stream().allMatch(this::isInError)
+                && !suspects().stream().allMatch(this::isInError)
                 && !movesData();
+    }
+
+    /** Returns whether etcd runs, and the plan can only point to its log. */
+    private boolean isOnlyClue(Plan otherwise) {
+        return state.process() == ProcessState.RUNNING
+                && state.failure().isEmpty()
+                && otherwise.steps().stream().limit(1).anyMatch(step -> step.is(Control.LOG));
+    }
+
+    /** Returns the changed items, without a directive whose effect on etcd's settings is among them. */
+    private List<ConfigItem> suspects() {
+        List<ConfigItem> items = change.clues().items();
+        boolean hasSetting = items.stream().anyMatch(item -> item.kind() == ConfigItem.Kind.SETTING);
+        return items.stream().filter(item -> !hasSetting || !item.passesSettings()).toList();
+    }
+
+    /** Returns how to undo a change that is no edit, as the end of a sentence, or else an empty string. */
+    private static String describeUndo(List<ConfigItem> items) {
+        if (items.equals(List.of(ConfigItem.BINARY))) {
+            return " by reinstalling the former binary";
+        }
+        List<ConfigItem> paths = items.stream().flatMap(item -> item.namingSetting().stream()).toList();
+        if (paths.size() < items.size()) {
+            return "";
+        }
+        return paths.stream().anyMatch(ConfigItem::locatesData)
+                ? " of the owner or mode"
+                : " of the file's content, owner or mode";
     }
 
     private boolean isInError(ConfigItem item) {
@@ -234,8 +262,8 @@ final class UndoPlanner {
         // Other changes beside a late move of the data may be repairs.
         String purpose = change.detail() == Suspicion.POSSIBLE_REPAIR && movesData() && items.size() > 1
                 ? "Undo the change of the data's location"
-                : "Undo that change";
-        Step undo = items.contains(ConfigItem.UNIT)
+                : "Undo that change" + describeUndo(items);
+        Step undo = items.stream().anyMatch(ConfigItem::isOfUnit)
                 ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
                 : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));
         return Plan.of(RepairAction.FIX_MANUALLY, undo).or(apply.stream().toList());

@@ -9,7 +9,7 @@ import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.cluster.OsError;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Step;
@@ -34,7 +34,7 @@ import java.util.Optional;
  * @param failure the diagnosis, if it is one of the catalog or the preflight rather than a finding of {@code cluster}
  * @param logLine the line of etcd's log that shows the cause. It may contain secrets, so it belongs in no message
  * @param settingsInError the settings that etcd's error or the preflight is about, unless the data is the cause
- * @param osError the error of the operating system that the log line states
+ * @param osError the error of the operating system that etcd or systemd states
  */
 public record Assessment(
         Host host,

@@ -105,7 +105,7 @@ final class Assessor {
         return evidence.localConfig().stream()
                 .flatMap(config -> Stream.concat(
                         matches.stream()
-                                .filter(Match::canExplainExit)
+                                .filter(match -> match.canExplainExit() || match.failure().id() == DiagnosisId.SETTINGS_REJECTED)
                                 .filter(match -> match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED)
                                 .flatMap(match -> match.line().stream())
                                 .map(line -> config.settings().findMentioned(line)),

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.host.systemd.OsError;
+
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.StartFailure;
@@ -48,7 +50,7 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure start
     /** Quotes systemd's reason for not having run etcd, or else the last output of the command that has failed. */
     Optional<String> quoteStartFailure() {
         Optional<LogLine> output =
-                startFailure.command().isPresent() ? new InvocationLog(current).lastMessage() : Optional.empty();
+                startFailure.error().equals(Optional.of(OsError.START_PRE)) ? new InvocationLog(current).lastMessage() : Optional.empty();
         return startFailure.logLine().map(EtcdLog::parseLine).or(() -> output).map(EtcdLog::quote);
     }
 

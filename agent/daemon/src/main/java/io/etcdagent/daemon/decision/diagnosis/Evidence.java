@@ -20,7 +20,7 @@ import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.cluster.OsError;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.Action.Etcdctl;
@@ -177,8 +177,8 @@ record Evidence(
                 .replace("{unit}", node.unitName())
                 .replace("{difference}", describeInitialClusterDifference())
                 .replace(
-                        "{command}",
-                        log.startFailure().command().map(": "::concat).orElse(""))
+                        "{unitError}",
+                        log.startFailure().command().map(": "::concat).orElse(OsError.toSuffix(unitError())))
                 .replace("{error}", OsError.toSuffix(ExitEvidence.osError(this)))
                 .replace("{data}", ShellWords.quote(dataDirectory()));
     }
@@ -481,7 +481,13 @@ record Evidence(
     ConditionResult unitKilled() {
         return evaluateUnit(state -> !state.isActive()
                 && (state.result() == ServiceResult.OOM_KILL
-                        || (state.result() == ServiceResult.SIGNAL && state.exitStatus() == 9)));
+                        || (state.isKilledBySignal()
+                                && (state.exitStatus() == 9 || OsError.fromExit(state).isPresent()))));
+    }
+
+    /** Returns the reason that systemd gives for the unit being down. */
+    Optional<OsError> unitError() {
+        return log.startFailure().error().or(() -> observation.unit().flatMap(OsError::fromExit));
     }
 
     /** Met if the unit is down with the given systemd {@code Result}. */
@@ -505,14 +511,11 @@ record Evidence(
     }
 
     /**
-     * Met if etcd never ran, because ExecStartPre= has failed or systemd could not set up the execution environment.
+     * Met if systemd has skipped the start or could not set it up, or if another command of the unit has failed.
      */
     ConditionResult unitSetupFailed() {
-        // systemd does not name a missing environment file, so the preflight's finding is the better one.
-        boolean lacksResources =
-                unitResult(ServiceResult.RESOURCES).evaluate(this).isMet()
-                        && context.preflight().restartBlockers().isEmpty();
-        if (log.startFailure().command().isPresent() || lacksResources) {
+        if (log.startFailure().error().isPresent()
+                || unitResult(ServiceResult.RESOURCES).evaluate(this).isMet()) {
             return ConditionResult.met(describeUnit());
         }
         return ConditionResult.metIfPresent(observation
@@ -520,24 +523,14 @@ record Evidence(
                 .filter(state -> !state.isActive() && state.result() == ServiceResult.EXIT_CODE)
                 .map(UnitState::exitStatus)
                 .filter(StartFailure::isSetupStatus)
-                .map(status -> "systemd could not set up " + node.unitName() + " (status " + status + "). "
-                        + explainSetupStatus(status)));
+                .map(status -> "systemd could not set up " + node.unitName() + " (status " + status + ")."
+                        + (status == OsError.CHDIR.number() ? explainWorkingDirectory() : "")));
     }
 
-    private String explainSetupStatus(int status) {
-        return switch (status) {
-            case 200 ->
-                "WorkingDirectory= does not exist or is not accessible to the unit's user."
-                        + localConfig
-                                .map(config ->
-                                        ShellWords.quote(config.settings().workingDirectory()))
-                                .map(path -> " To create it for that user: mkdir " + path + " && chown -h USER " + path)
-                                .orElse("");
-            case 203 -> "The program in ExecStart= does not exist or is not executable by the unit's user.";
-            case 209 -> "StandardOutput= cannot be opened.";
-            case 216 -> "A group in Group= or SupplementaryGroups= does not exist.";
-            case 217 -> "The user in User= does not exist.";
-            default -> "systemctl status shows the failed step next to the exit status.";
-        };
+    private String explainWorkingDirectory() {
+        return localConfig
+                .map(config -> ShellWords.quote(config.settings().workingDirectory()))
+                .map(path -> " To create WorkingDirectory= for the unit's user: mkdir " + path + " && chown -h USER " + path)
+                .orElse("");
     }
 }

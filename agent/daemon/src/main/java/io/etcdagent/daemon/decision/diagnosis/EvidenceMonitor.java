@@ -100,7 +100,7 @@ public final class EvidenceMonitor implements AutoCloseable {
         Check check = new Check(view, state.get(), intent, onDemand, time.signal());
         pending.set(Optional.of(check));
         loop.wake();
-        boolean unwell = view.isLocalMemberUnwell();
+        boolean unwell = ChangeTracker.isUnwell(view, state.get());
         if (onDemand || unwell) {
             check.done().await(TIMEOUT);
         }

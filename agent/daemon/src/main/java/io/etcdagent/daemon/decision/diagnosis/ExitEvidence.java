@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.daemon.observation.cluster.OsError;
+import io.etcdagent.daemon.host.systemd.OsError;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -127,6 +127,8 @@ final class ExitEvidence {
     static ConditionResult crashedWhileLoadingData(Evidence evidence) {
         return evidence.invocationLog().stage() == Stage.LOADING_DATA
                         && evidence.invocationLog().hasCrashed()
+                        // etcd also panics if the host denies it memory, space or access.
+                        && osError(evidence).map(OsError::isWrongPath).orElse(true)
                         && DiskEvidence.dataPresent(evidence).isMet()
                 ? exitedWithError(evidence)
                 : ConditionResult.unmet("etcd did not crash while loading its data.");

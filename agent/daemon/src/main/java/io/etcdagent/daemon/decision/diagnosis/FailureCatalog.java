@@ -28,7 +28,7 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
-import io.etcdagent.daemon.observation.cluster.OsError;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.Thresholds;
@@ -94,8 +94,8 @@ final class FailureCatalog {
                     .build("Do not unmask the unit while maintenance on its data is in progress.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
-                    .describe("systemd cannot find or load {unit}.")
-                    .nextStep("Check the unit", Control.STATUS)
+                    .describe("systemd cannot load {unit}, which is missing or has a bad setting.")
+                    .nextStep("Correct the unit file or its drop-ins. To see the error", Control.STATUS)
                     .manualStep(
                             "If etcd runs in another unit, set ETCD_AGENT_UNIT in /etc/default/etcd-agent and restart etcd-agent.")
                     .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
@@ -115,26 +115,23 @@ final class FailureCatalog {
                             RECOMMENDED),
             failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
                     .provenBy(Evidence::unitSetupFailed)
-                    .describe("{member} is down because systemd cannot run etcd{command}.")
-                    .nextStep("Correct the command or setting, or create what is missing", Control.SETTINGS)
+                    .describe("{member} is down because systemd cannot run etcd{unitError}.")
+                    .nextStep(FailureCatalog::correctUnit)
                     .nextStep("Reload the unit", new Shell("systemctl daemon-reload"))
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.KILLED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
-                    .describe("{member} is down because its process was killed.")
-                    .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
-                    .nextStep(
-                            "Find the cause",
-                            new Shell("journalctl -k --grep 'out of memory|oom' | tail -n 20"),
-                            Control.STATUS)
+                    .describe("{member} is down because its process was killed{unitError}.")
+                    .explain("A SIGKILL comes from another process or from the kernel's OOM killer.")
+                    .nextStep(FailureCatalog::findSignalSource)
                     .thenRetry()
                     .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult(ServiceResult.TIMEOUT))
-                    .describe("systemd timed out waiting for {unit} to become ready.")
+                    .describe("{member} is down because its start timed out (TimeoutStartSec=).")
                     .explain(
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
                     .build("Do not wipe any data: it is not the cause.", NOT_RECOMMENDED),
@@ -149,7 +146,7 @@ final class FailureCatalog {
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
-                    .unless(ClusterEvidence::lostWrites)
+                    .unless(ClusterEvidence::lostWrites, Evidence::unitSetupFailed)
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
                     .build("Do not replace the member only because it is stopped.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
@@ -263,17 +260,16 @@ final class FailureCatalog {
                             evidence -> new Shell("df -h " + ShellWords.quote(evidence.dataDirectory())))
                     .thenRetry()
                     .build("Do not delete files under {data}.", NOT_RECOMMENDED),
-            // Likewise. A file system that turns read-only under an open file has usually had an error.
+            // Likewise.
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "structure needs cleaning")
-                    .logPatterns("^(?!.*\\b(?:open|mkdir) ).*read-only file system")
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
                     .describe("The disk that holds {data} is failing{error}.")
                     .nextStep(CHECK_DISK)
                     .nextStep("Repair or replace the disk. Then", Show.PROGRESS)
                     .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
-                    .logPatterns("open [^\"]*/member/[^\"]*: (?:permission denied|read-only file system)")
+                    .logPatterns("/member/[^\"]*: (?:permission denied|read-only file system)")
                     .logPatterns("cannot access (?:data|member) directory")
                     .logPatterns("cannot write to (?:member|WAL) directory")
                     .logPatterns("failed to (?:list data directory|create snapshot directory)")
@@ -667,6 +663,31 @@ final class FailureCatalog {
         return new Shell("curl -k " + ShellWords.quote(peer + "/members"));
     }
 
+    private static List<Step> correctUnit(Evidence evidence) {
+        // systemd does not name the environment file, but the preflight does.
+        String fix = switch (evidence.unitError().orElse(OsError.NOT_FOUND)) {
+            case EXEC -> "Install the program, or correct ExecStart=";
+            case ENVIRONMENT_FILE ->
+                evidence.context().preflight().restartBlockers().stream()
+                                .findFirst()
+                                .map(finding -> finding.message() + " ")
+                                .orElse("")
+                        + "Restore the file, or correct the unit";
+            default -> "Correct the command or setting, or create what is missing";
+        };
+        return List.of(Step.here(fix, Control.SETTINGS));
+    }
+
+    private static List<Step> findSignalSource(Evidence evidence) {
+        return List.of(
+                evidence.unitError().isPresent()
+                        ? Step.here("Check etcd's binary, and the limits and filters of its unit", Control.SETTINGS)
+                        : Step.here(
+                                "Find the cause",
+                                new Shell("journalctl -k --grep 'out of memory|oom' | tail -n 20"),
+                                Control.STATUS));
+    }
+
     /** Returns the steps for an error of the operating system whose remedy is the same wherever etcd has met it. */
     private static List<Step> relieveHost(Evidence evidence) {
         OsError error = ExitEvidence.osError(evidence).orElse(null);
@@ -678,17 +699,16 @@ final class FailureCatalog {
             case READ_ONLY ->
                 List.of(
                         Step.here(
-                                "Make it writable, unless the kernel has logged disk errors. To see how it is mounted",
-                                new Shell(directory
-                                        .map(path -> "findmnt -T " + path)
-                                        .orElse("findmnt -O ro"))),
+                                "Unless disk errors have made it read-only, make it writable. To check",
+                                new Shell(directory.map(path -> "findmnt -T " + path).orElse("findmnt -O ro")
+                                        + "; dmesg -T | tail")),
                         Step.here("If it is read-only for etcd alone, lift that restriction", Control.SETTINGS)
                                 .optional());
             case NO_SPACE, QUOTA_EXCEEDED ->
                 List.of(Step.here(
                         "Free up space or inodes, but delete none of etcd's files. To check",
                         new Shell("df -h; df -i")));
-            case TOO_MANY_FILES, FILE_TOO_LARGE, NO_MEMORY ->
+            case TOO_MANY_FILES, FILE_TOO_LARGE, NO_MEMORY, NO_THREADS ->
                 List.of(Step.here("Raise that limit for etcd", Control.SETTINGS));
             case NOT_A_DIRECTORY ->
                 directory.stream()

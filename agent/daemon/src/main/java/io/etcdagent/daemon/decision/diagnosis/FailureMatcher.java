@@ -17,7 +17,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.cluster.OsError;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -64,13 +64,13 @@ final class FailureMatcher {
         }
 
         /**
-         * Returns the error of the operating system if this match rests on etcd's exit, and not on its data or unit.
+         * Returns the error of the operating system if this match rests on how etcd ended, and not on its data.
          */
         Optional<OsError> osError(Evidence evidence) {
-            boolean quotesExit = line.isPresent()
-                    && failure.severity() == Severity.FATAL
-                    && failure.kind() != Kind.DATA
-                    && failure.id() != DiagnosisId.UNIT_SETUP_FAILED;
+            if (failure.id() == DiagnosisId.UNIT_SETUP_FAILED || failure.id() == DiagnosisId.KILLED) {
+                return evidence.unitError();
+            }
+            boolean quotesExit = line.isPresent() && failure.severity() == Severity.FATAL && failure.kind() != Kind.DATA;
             return quotesExit ? ExitEvidence.osError(evidence) : Optional.empty();
         }
 
@@ -120,7 +120,7 @@ final class FailureMatcher {
             if (!proof.isEmpty() && proof.stream().allMatch(ConditionResult::isMet)) {
                 boolean quotesExit = failure.kind() == Kind.EXIT || failure.kind() == Kind.FALLBACK;
                 Optional<String> currentLine = evidence.change().isPresent() ? Optional.empty() : line;
-                if (failure.id() == DiagnosisId.UNIT_SETUP_FAILED || failure.id() == DiagnosisId.STOPPED) {
+                if (failure.id() == DiagnosisId.UNIT_SETUP_FAILED) {
                     currentLine = evidence.log().quoteStartFailure();
                 }
                 matches.add(new Match(failure, quotesExit ? exitLine : currentLine, proof, true));

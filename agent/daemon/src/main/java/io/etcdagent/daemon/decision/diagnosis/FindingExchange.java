@@ -29,7 +29,7 @@ import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
-import io.etcdagent.daemon.observation.cluster.OsError;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;

@@ -47,7 +47,8 @@ record InvocationLog(List<LogLine> lines) {
 
     /** Matches the raw line. For a memory fault, the cause is on the line before "fatal error". */
     private static final Pattern CRASH =
-            Pattern.compile(PANIC_PREFIX + "|fatal error: (?!fault$)|unexpected fault address |\\{\"level\":\"panic\"");
+            Pattern.compile(PANIC_PREFIX + "|fatal error: (?!fault$)|runtime/cgo: pthread_create failed"
+                    + "|unexpected fault address |\\{\"level\":\"panic\"");
 
     /** Matches the formats of etcd's loggers: zap JSON, zap console and capnslog. */
     private static final Pattern ETCD_LOG_LINE =

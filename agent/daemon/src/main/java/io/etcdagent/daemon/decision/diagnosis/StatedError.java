@@ -58,7 +58,7 @@ enum StatedError {
                         Step.here("Correct etcd's listen and advertise URLs", Control.SETTINGS));
             case TLS_FILE ->
                 List.of(Step.here(
-                        "Check the configured files, and make them readable by etcd's user", Control.SETTINGS));
+                        "Correct the certificate, key or CA file, or make it readable by etcd's user", Control.SETTINGS));
             case NAME ->
                 List.of(
                         Step.here("List the member names", Show.MEMBERS),

@@ -104,7 +104,7 @@ public final class ChangeTracker {
      * @param onDemand whether a caller is waiting, who may just have edited a file
      */
     public Optional<Finding> check(ClusterView view, UnitState unit, boolean inMaintenance, boolean onDemand) {
-        boolean unwell = view.isLocalMemberUnwell();
+        boolean unwell = isUnwell(view, unit);
         boolean stopped = inMaintenance
                 || unit.activeState() == ActiveState.INACTIVE
                 || unit.activeState() == ActiveState.DEACTIVATING;
@@ -112,6 +112,11 @@ public final class ChangeTracker {
             incident = Optional.empty();
         } else if (incident.isEmpty()) {
             incident = Optional.of(new Incident(time.after(ONSET), Optional.empty()));
+        }
+        if (!unwell && unit.isAwaitingReadiness()) {
+            // The setup has not worked yet: systemd stops even a serving etcd if its start times out.
+            lastReading = Optional.empty();
+            return Optional.empty();
         }
         Situation situation = new Situation(
                 unwell,
@@ -126,6 +131,11 @@ public final class ChangeTracker {
                 .flatMap(Reading::finding)
                 .filter(change ->
                         !inMaintenance || change.clues().items().stream().anyMatch(ConfigItem::locatesData));
+    }
+
+    /** Returns whether the member fails, or is bound to because its start cannot complete. */
+    public static boolean isUnwell(ClusterView view, UnitState unit) {
+        return view.isLocalMemberUnwell() || unit.isAwaitingFork();
     }
 
     private Reading read(Situation situation, Optional<MemberSetup> proven, ClusterView view, UnitState unit) {

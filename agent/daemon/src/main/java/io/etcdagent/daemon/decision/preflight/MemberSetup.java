@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.preflight;
 
+import java.util.regex.Pattern;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
@@ -42,6 +44,8 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     private static final long MAX_HASHED_BYTES = 1 << 20;
     private static final int DIGEST_BYTES = 8;
 
+    private static final Pattern DIRECTIVE = Pattern.compile("(?m)^\\h*([A-Z][A-Za-z]{2,39})\\h*=(?!=)(.*)");
+
     /**
      * One setting, variable or file.
      *
@@ -50,6 +54,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
      * @param state a setting's value unless that may be secret, or a file's owner and mode; otherwise empty
      * @param digest of the value or the content; empty for a directory
      * @param expiry of a certificate or a CA file, in seconds since the epoch; null if there is none or it is unknown
+     * @param directives of a unit file, the digest of each directive by name; null if they are unknown
      */
     @Json
     public record Part(
@@ -57,7 +62,8 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
             String origin,
             String state,
             String digest,
-            @Nullable Long expiry) {
+            @Nullable Long expiry,
+            @Nullable Map<String, String> directives) {
 
         private boolean isSameAs(Part other) {
             return state.equals(other.state) && digest.equals(other.digest);
@@ -139,7 +145,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
 
     private void add(String name, ConfigItem item, String origin, String state, String value) {
         if (item.isValid()) {
-            parts.put(name, new Part(item.key(), origin, state, digest(value.getBytes(StandardCharsets.UTF_8)), null));
+            parts.put(name, new Part(item.key(), origin, state, digest(value.getBytes(StandardCharsets.UTF_8)), null, null));
         }
     }
 
@@ -147,6 +153,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         String state;
         String digest = "";
         Long expiry = null;
+        Map<String, String> directives = null;
         try {
             Map<String, Object> attributes = Files.readAttributes(file, "unix:uid,gid,mode,size,lastModifiedTime");
             long size = (Long) attributes.getOrDefault("size", 0L);
@@ -160,6 +167,9 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
                         size <= MAX_HASHED_BYTES && Files.isReadable(file)
                                 ? SafeFiles.readAllBytes(file)
                                 : (size + " " + attributes.get("lastModifiedTime")).getBytes(StandardCharsets.UTF_8));
+                if (item.isOfUnit() && size <= MAX_HASHED_BYTES && Files.isReadable(file)) {
+                    directives = digestDirectives(new String(SafeFiles.readAllBytes(file), StandardCharsets.UTF_8));
+                }
                 if (item.isCertificate() && size <= MAX_HASHED_BYTES) {
                     expiry = CertificateFile.read(file)
                             .expiry()
@@ -170,7 +180,17 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         } catch (IOException e) {
             state = e instanceof NoSuchFileException ? "missing" : "unreadable";
         }
-        parts.put(name, new Part(item.key(), file.toString(), state, digest, expiry));
+        parts.put(name, new Part(item.key(), file.toString(), state, digest, expiry, directives));
+    }
+
+    /** Returns the digest of each directive's values in a unit file (systemd.syntax(7)). */
+    private Map<String, String> digestDirectives(String unitFile) {
+        String joined = unitFile.replaceAll("(?m)^\\h*[#;].*\\R?", "").replaceAll("\\\\\\h*\\R", " ");
+        Map<String, String> directives = new TreeMap<>();
+        DIRECTIVE.matcher(joined).results()
+                .forEach(line -> directives.merge(line.group(1), line.group(2).strip() + "\n", String::concat));
+        directives.replaceAll((name, values) -> digest(values.getBytes(StandardCharsets.UTF_8)));
+        return directives;
     }
 
     private String digest(byte[] content) {
@@ -222,9 +242,6 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         names.removeIf(name -> parts.containsKey(name)
                 && later.parts.containsKey(name)
                 && parts.get(name).isSameAs(later.parts.get(name)));
-        boolean unitHasSetting = names.stream()
-                .flatMap(name -> Stream.of(parts.get(name), later.parts.get(name)))
-                .anyMatch(part -> part != null && part.origin().matches(".* in (?:ExecStart|Environment)\\b.*"));
         List<Change> changes = new ArrayList<>();
         for (String name : names) {
             Part before = parts.get(name);
@@ -242,9 +259,8 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
                 changes.add(new Change(
                         item, describeFile(before, after) + " The member last worked with etcd " + etcdVersion + "."));
             } else if (item.equals(ConfigItem.UNIT)) {
-                if (!unitHasSetting) {
-                    changes.add(new Change(item, describeFile(before, after)));
-                }
+                // One directive can account for many settings, so it comes first.
+                changes.addAll(0, compareUnitFile(before, after));
             } else if (item.equals(ConfigItem.MANIFEST)) {
                 changes.add(new Change(item, describeFile(before, after)));
             } else {
@@ -259,6 +275,22 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
             changes.removeIf(change -> change.item().equals(ConfigItem.MANIFEST));
         }
         return changes;
+    }
+
+    /** Returns a change for each directive that differs, or else one for the whole file. */
+    private static List<Change> compareUnitFile(@Nullable Part before, @Nullable Part after) {
+        Map<String, String> former = before == null ? Map.of() : before.directives();
+        Map<String, String> current = after == null ? Map.of() : after.directives();
+        String file = describeFile(before, after);
+        if (former == null || current == null || former.equals(current)) {
+            return List.of(new Change(ConfigItem.UNIT, file));
+        }
+        Set<String> names = new TreeSet<>(former.keySet());
+        names.addAll(current.keySet());
+        names.removeIf(name -> Objects.equals(former.get(name), current.get(name)));
+        List<ConfigItem> items = names.stream().map(ConfigItem::directive).toList();
+        String description = file + " That changes " + ConfigItem.describe(items) + ".";
+        return items.stream().map(item -> new Change(item, description)).toList();
     }
 
     private static String describeSetting(@Nullable Part before, @Nullable Part after) {

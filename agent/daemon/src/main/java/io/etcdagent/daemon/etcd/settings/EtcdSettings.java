@@ -243,8 +243,14 @@ public final class EtcdSettings {
                 ? named
                 : set.stream()
                         .filter(name -> name.matches(".*-(?:file|dir|urls)"))
-                        .filter(name -> mentions(error, get(name).orElseThrow().value()))
+                        .filter(name -> mentions(error, get(name).orElseThrow().value()) || mentionsListener(error, name))
                         .toList();
+    }
+
+    /** Returns whether the error is about listening on one of a setting's URLs, which Go prints without the scheme. */
+    private boolean mentionsListener(String error, String name) {
+        return name.startsWith("listen-")
+                && urls(name).value().stream().anyMatch(url -> mentions(error, "listen tcp " + url.getRawAuthority()));
     }
 
     private static boolean mentions(String text, String word) {

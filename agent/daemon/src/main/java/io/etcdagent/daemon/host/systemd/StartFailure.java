@@ -8,44 +8,98 @@ import java.util.regex.Pattern;
 /**
  * systemd's reason for not having run etcd.
  *
- * @param command which ExecStartPre= has failed, and how. It omits the arguments, which may be secret
+ * @param error the reason, unless the exit status of the main process tells it
+ * @param command which ExecStartPre= or ExecStartPost= has failed, and how. It omits the arguments, which may be secret
  * @param logLine systemd's message in the journal, which is as untrusted as etcd's log
  */
-public record StartFailure(Optional<String> command, Optional<String> logLine) {
+public record StartFailure(Optional<OsError> error, Optional<String> command, Optional<String> logLine) {
 
-    public static final StartFailure NONE = new StartFailure(Optional.empty(), Optional.empty());
+    public static final StartFailure NONE = new StartFailure(Optional.empty(), Optional.empty(), Optional.empty());
+
+    private static final int SIGTERM = 15;
 
     private static final Pattern FAILED_COMMAND = Pattern.compile(
             "\\{ path=(\\S+) .* ; ignore_errors=no ; .* ; code=(exited|killed|dumped) ; status=([1-9]\\d{0,2})\\S* }");
-
+    private static final Pattern COMMAND_WITHOUT_STATUS =
+            Pattern.compile(" ; ignore_errors=no ; .* ; code=\\(null\\) ; ");
+    private static final Pattern FAILED_CONTROL_PROCESS = Pattern.compile("\\S+: Control process exited, code=exited");
     private static final Pattern FAILED_STEP = Pattern.compile("\\S+: Failed (?:at step |to (?:run|spawn) ').*(: .+)");
-
-    private static final Pattern SKIPPED =
-            Pattern.compile("Dependency failed for |Assertion failed for |\\S+: Job \\S+/start failed with result "
+    private static final Pattern SKIPPED = Pattern.compile(
+            "(?<dependency>Dependency failed for |\\S+: Job \\S+/start failed with result 'dependency')"
+                    + "|(?<assertion>Assertion failed for |\\S+: Job \\S+/start failed with result 'assert')"
                     + "|Condition check resulted in |[^{\"]* skipped(?: because|, unmet condition)");
 
     /**
      * Returns the reason. The journal is quoted only as far as it fits the state, because it also has earlier starts.
      *
-     * @param commands the values of ExecStartPre, as printed by {@code systemctl show}
+     * @param before the values of ExecStartPre, as printed by {@code systemctl show}
+     * @param after those of ExecStartPost
      * @param journal the last lines of the unit's log, oldest first
      */
-    public static StartFailure of(UnitState state, List<String> commands, List<String> journal) {
-        if (state.result() == ServiceResult.SUCCESS) {
-            Optional<String> last = journal.stream().reduce((first, second) -> second);
-            return new StartFailure(
-                    Optional.empty(), last.filter(line -> SKIPPED.matcher(line).lookingAt()));
+    public static StartFailure of(UnitState state, List<String> before, List<String> after, List<String> journal) {
+        String last = journal.isEmpty() ? "" : journal.get(journal.size() - 1);
+        Matcher skipped = SKIPPED.matcher(last);
+        if (skipped.lookingAt()) {
+            OsError check = skipped.group("assertion") != null ? OsError.ASSERTION : OsError.CONDITION;
+            OsError reason = skipped.group("dependency") != null ? OsError.DEPENDENCY : check;
+            return new StartFailure(Optional.of(reason), Optional.empty(), Optional.of(last));
         }
-        Optional<Matcher> failed = commands.stream()
-                .map(FAILED_COMMAND::matcher)
-                .filter(Matcher::matches)
-                .findFirst();
-        int status = failed.map(match -> Integer.parseInt(match.group(3))).orElse(state.exitStatus());
+        if (state.result() == ServiceResult.SUCCESS) {
+            return NONE;
+        }
+        // If etcd has exited by itself, a failure of the commands after it is only a consequence.
+        boolean stoppedBySystemd =
+                state.result() == ServiceResult.EXIT_CODE && (state.exitStatus() == 0 || state.exitStatus() == SIGTERM);
+        Optional<StartFailure> failed = findFailedCommand(OsError.START_PRE, before, state, journal);
+        if (failed.isEmpty() && stoppedBySystemd) {
+            failed = findFailedCommand(OsError.START_POST, after, state, journal)
+                    .or(() -> findFailedControlProcess(before, after, journal));
+        }
+        if (failed.isPresent() || (state.result() != ServiceResult.RESOURCES && !isSetupStatus(state.exitStatus()))) {
+            return failed.orElse(NONE);
+        }
+        Optional<String> step = findFailedStep(journal);
         return new StartFailure(
-                failed.map(match -> "ExecStartPre=" + match.group(1) + describeEnd(state, match.group(2), status)),
-                isSetupStatus(status) || state.result() == ServiceResult.RESOURCES
-                        ? findFailedStep(journal)
-                        : Optional.empty());
+                step.filter(line -> line.contains(": Failed to load environment files"))
+                        .map(line -> OsError.ENVIRONMENT_FILE),
+                Optional.empty(),
+                step);
+    }
+
+    private static Optional<StartFailure> findFailedCommand(
+            OsError error, List<String> commands, UnitState state, List<String> journal) {
+        for (String command : commands) {
+            Matcher failed = FAILED_COMMAND.matcher(command);
+            if (failed.matches()) {
+                int status = Integer.parseInt(failed.group(3));
+                String directive = error == OsError.START_PRE ? "ExecStartPre=" : "ExecStartPost=";
+                return Optional.of(new StartFailure(
+                        Optional.of(error),
+                        Optional.of(directive + failed.group(1) + describeEnd(state, failed.group(2), status)),
+                        isSetupStatus(status) ? findFailedStep(journal) : Optional.empty()));
+            }
+        }
+        return Optional.empty();
+    }
+
+    /**
+     * Finds a failed command in the journal, because a daemon-reload erases its status. The journal does not name the
+     * directive, so the unit must have only one of the two.
+     */
+    private static Optional<StartFailure> findFailedControlProcess(
+            List<String> before, List<String> after, List<String> journal) {
+        boolean mayBeBefore = before.stream().anyMatch(COMMAND_WITHOUT_STATUS.asPredicate());
+        boolean mayBeAfter = after.stream().anyMatch(COMMAND_WITHOUT_STATUS.asPredicate());
+        boolean startFailed = false;
+        for (int i = journal.size() - 1; i >= 0 && !journal.get(i).startsWith("Starting "); i--) {
+            String line = journal.get(i);
+            startFailed |= line.startsWith("Failed to start ");
+            if (startFailed && mayBeBefore != mayBeAfter && FAILED_CONTROL_PROCESS.matcher(line).lookingAt()) {
+                OsError error = mayBeBefore ? OsError.START_PRE : OsError.START_POST;
+                return Optional.of(new StartFailure(Optional.of(error), Optional.empty(), Optional.of(line)));
+            }
+        }
+        return Optional.empty();
     }
 
     /** Returns whether an exit status is systemd's own (systemd.exec(5), "Process Exit Codes"). */

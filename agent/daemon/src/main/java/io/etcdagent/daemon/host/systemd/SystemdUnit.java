@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.host.systemd;
 
+import java.util.Map;
+
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.UnitSpelling;
@@ -34,8 +36,8 @@ public final class SystemdUnit implements EtcdUnit {
     private static final Logger log = LoggerFactory.getLogger(SystemdUnit.class);
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
 
-    /** How much of the journal covers systemd's messages about one failed start. */
-    private static final int START_FAILURE_LINES = 30;
+    /** How much of the journal covers systemd's messages about one failed start, and etcd's shutdown. */
+    private static final int START_FAILURE_LINES = 150;
 
     private static final List<String> PROPERTIES = List.of(
             "LoadState",
@@ -323,9 +325,12 @@ public final class SystemdUnit implements EtcdUnit {
     @Override
     public StartFailure startFailure(UnitState state) throws UnitException {
         try {
-            List<String> commands =
-                    systemctl.showAll(unit, List.of("ExecStartPre")).getOrDefault("ExecStartPre", List.of());
-            return StartFailure.of(state, commands, logTail(START_FAILURE_LINES));
+            Map<String, List<String>> commands = systemctl.showAll(unit, List.of("ExecStartPre", "ExecStartPost"));
+            return StartFailure.of(
+                    state,
+                    commands.getOrDefault("ExecStartPre", List.of()),
+                    commands.getOrDefault("ExecStartPost", List.of()),
+                    logTail(START_FAILURE_LINES));
         } catch (SystemdException e) {
             throw new UnitException(e);
         }

@@ -70,6 +70,11 @@ public record UnitState(
         return activeState == ActiveState.ACTIVATING && subState.equals("start");
     }
 
+    /** Returns whether systemd waits for the command to fork and exit (Type=forking), which etcd never does. */
+    public boolean isAwaitingFork() {
+        return isAwaitingReadiness() && mainPid == 0;
+    }
+
     /** Returns whether etcd has failed and systemd is restarting it, or is about to. */
     public boolean isInRestartLoop() {
         return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && restarts > 0);
@@ -91,7 +96,7 @@ public record UnitState(
         return Optional.empty();
     }
 
-    private boolean isKilledBySignal() {
+    public boolean isKilledBySignal() {
         return result == ServiceResult.SIGNAL || result == ServiceResult.CORE_DUMP;
     }
 

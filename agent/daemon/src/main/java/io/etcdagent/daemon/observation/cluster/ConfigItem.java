@@ -22,6 +22,9 @@ public record ConfigItem(Kind kind, String variable) {
         ENVIRONMENT(""),
         /** The file or directory that a setting names. */
         FILE("file:"),
+        /** A directive of the unit. Its key has the form of a variable, because agents of 0.3.0 reject any other. */
+        DIRECTIVE("unit_"),
+        /** A file of the unit, if no directive is known to differ. */
         UNIT("unit:"),
         MANIFEST("manifest:"),
         IMAGE("image:"),
@@ -48,6 +51,10 @@ public record ConfigItem(Kind kind, String variable) {
         return new ConfigItem(Kind.SETTING, EtcdSettings.variable(flag));
     }
 
+    public static ConfigItem directive(String name) {
+        return new ConfigItem(Kind.DIRECTIVE, name);
+    }
+
     public static ConfigItem fileOf(String flag) {
         return new ConfigItem(Kind.FILE, EtcdSettings.variable(flag));
     }
@@ -70,6 +77,7 @@ public record ConfigItem(Kind kind, String variable) {
     /** Returns whether the variable fits the kind. Only such an item is published or shown. */
     public boolean isValid() {
         return switch (kind) {
+            case DIRECTIVE -> !variable.isEmpty() && VARIABLE.matcher(key()).matches();
             case SETTING, ENVIRONMENT, FILE -> VARIABLE.matcher(variable).matches();
             case UNIT, MANIFEST, IMAGE, BINARY -> variable.isEmpty();
         };
@@ -93,7 +101,18 @@ public record ConfigItem(Kind kind, String variable) {
     /** Returns whether it can decide if etcd may open its data: the directories, or how and as whom etcd is run. */
     public boolean affectsDataAccess() {
         return namingSetting().orElse(this).locatesData()
-                || List.of(UNIT, MANIFEST, IMAGE, BINARY).contains(this);
+                || isOfUnit()
+                || List.of(MANIFEST, IMAGE, BINARY).contains(this);
+    }
+
+    /** Returns whether a change to it needs a daemon-reload. */
+    public boolean isOfUnit() {
+        return kind == Kind.UNIT || kind == Kind.DIRECTIVE;
+    }
+
+    /** Returns whether it is a directive that passes flags or variables to etcd. */
+    public boolean passesSettings() {
+        return kind == Kind.DIRECTIVE && variable.matches("ExecStart|Environment|EnvironmentFile");
     }
 
     /** Returns whether it is the file of a certificate or a CA. */
@@ -106,7 +125,7 @@ public record ConfigItem(Kind kind, String variable) {
         return kind == Kind.FILE && variable.matches(".*_(?:CERT|KEY|CRL)_FILE");
     }
 
-    static String describe(List<ConfigItem> items) {
+    public static String describe(List<ConfigItem> items) {
         return items.stream().limit(MAX_DESCRIBED).map(ConfigItem::describe).collect(Collectors.joining(", "))
                 + (items.size() > MAX_DESCRIBED ? " and " + (items.size() - MAX_DESCRIBED) + " more" : "");
     }
@@ -114,6 +133,7 @@ public record ConfigItem(Kind kind, String variable) {
     private String describe() {
         return switch (kind) {
             case SETTING, ENVIRONMENT -> variable;
+            case DIRECTIVE -> "the unit's " + variable + "=";
             case FILE -> "the file in " + variable;
             case UNIT, MANIFEST, IMAGE, BINARY -> "etcd's " + kind.name().toLowerCase(Locale.ROOT);
         };

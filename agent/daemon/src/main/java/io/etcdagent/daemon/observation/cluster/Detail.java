@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.observation.cluster;
 
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.protocol.DiagnosisId;
 import java.util.Optional;

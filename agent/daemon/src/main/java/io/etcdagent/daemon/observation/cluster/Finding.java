@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.observation.cluster;
 
+import io.etcdagent.daemon.host.systemd.OsError;
+
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
@@ -218,8 +220,12 @@ public record Finding(
                         .orElse("");
             case "value" -> Long.toString(detail.number());
             case "state" -> view.find(member).filter(view::isServing).isPresent() ? "unhealthy" : "down";
-            case "cause" ->
-                describeCause(id()) + (detail instanceof Detail.Cause cause ? OsError.toSuffix(cause.error()) : "");
+            case "cause" -> {
+                Optional<OsError> error = detail instanceof Detail.Cause cause ? cause.error() : Optional.empty();
+                // With such an error, the host is as likely to be at fault as the settings.
+                boolean mayBeHost = error.isPresent() && id() == DiagnosisId.SETTINGS_REJECTED;
+                yield (mayBeHost ? "etcd cannot start" : describeCause(id())) + OsError.toSuffix(error);
+            }
             case "named" -> clues.items().isEmpty() ? "" : "; the error concerns " + ConfigItem.describe(clues.items());
             case "details" -> String.join(" ", clues.details());
             case "items" -> ConfigItem.describe(clues.items());
@@ -269,13 +275,14 @@ public record Finding(
             case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING -> "its WAL is damaged";
             case DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT -> "its database file is damaged";
             case STRAY_MEMBER, CLUSTER_ID_MISMATCH -> "it is in another cluster";
-            case DATA_UNREADABLE -> "etcd cannot access its files";
+            case DATA_UNREADABLE -> "its data is unreadable or unwritable";
             case DISK_FULL -> "its disk is full";
             case DISK_FAILING -> "its disk is failing";
             case STOPPED, CHANGED_SINCE_EXIT -> "etcd is stopped";
             case KILLED -> "etcd was killed";
             case UNIT_MASKED -> "its unit is masked";
-            case UNIT_UNUSABLE, UNIT_SETUP_FAILED -> "systemd cannot run etcd";
+            case UNIT_UNUSABLE -> "its unit is missing or has a bad setting";
+            case UNIT_SETUP_FAILED -> "systemd cannot run etcd";
             case PORT_IN_USE -> "its port is in use";
             case ADDRESS_NOT_AVAILABLE -> "its host does not have its listen address";
             case TLS_FILES -> "etcd cannot load its TLS files";
@@ -285,7 +292,7 @@ public record Finding(
             case REMOVED -> "its data belongs to a removed member";
             case MEMBER_ID_MISMATCH -> "its data belongs to another member";
             case START_BLOCKED -> "its data is being replaced";
-            case START_TIMED_OUT -> "etcd did not become ready in time";
+            case START_TIMED_OUT -> "its start timed out";
             case START_LIMIT -> "etcd has exited too often";
             case DATA_DIR_NOT_SET, DATA_DIR_MISSING -> "etcd cannot create its data directory";
             case WAL_DIR_IS_MOUNT_POINT -> "its WAL directory is a mount point";

@@ -109,7 +109,7 @@ public final class RecentEvents {
             // Someone has started etcd since.
             events.removeIf(event -> event.symptom() == Symptom.CRASHING);
         }
-        if (state.isActive() && view.isServing(local)) {
+        if ((state.isActive() || state.isAwaitingReadiness()) && view.isServing(local)) {
             servingUnit = state;
         }
     }

@@ -574,6 +574,10 @@ public final class Verdicts {
         if (unit.isActive() || ((removed || view.originalId().isPresent()) && unit.isDown())) {
             return Optional.empty();
         }
+        if (unit.isAwaitingFork() && view.localMember().filter(view::isServing).isPresent()) {
+            return Optional.of("etcd serves, but systemd waits for it to fork, and will stop it when the start times out. "
+                    + node.unitName() + " needs Type=notify.");
+        }
         String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("");
 

@@ -255,7 +255,11 @@ public final class EvidenceFixture {
 
     /** Sets the unit's property ExecStartPre, and systemd's messages in the journal. */
     EvidenceFixture systemdSays(List<String> commands, String... journal) {
-        startFailure = StartFailure.of(unit.orElseThrow(), commands, List.of(journal));
+        return systemdSays(commands, List.of(), List.of(journal));
+    }
+
+    EvidenceFixture systemdSays(List<String> before, List<String> after, List<String> journal) {
+        startFailure = StartFailure.of(unit.orElseThrow(), before, after, journal);
         return this;
     }
 

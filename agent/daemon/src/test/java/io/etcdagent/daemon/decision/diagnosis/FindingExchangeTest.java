@@ -10,7 +10,7 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.cluster.OsError;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;
@@ -112,6 +112,7 @@ class FindingExchangeTest {
                 ConfigItem.setting("name"),
                 new ConfigItem(ConfigItem.Kind.ENVIRONMENT, "GOGC"),
                 ConfigItem.fileOf("key-file"),
+                ConfigItem.directive("User"),
                 ConfigItem.UNIT,
                 ConfigItem.MANIFEST,
                 ConfigItem.IMAGE,
@@ -120,7 +121,7 @@ class FindingExchangeTest {
         Entry entry = Entry.of(Finding.of(Symptom.CHANGED, MEMBER).withClues(Finding.Clues.of(items)));
 
         assertEquals(
-                List.of("ETCD_NAME", "GOGC", "file:ETCD_KEY_FILE", "unit:", "manifest:", "image:", "binary:"),
+                List.of("ETCD_NAME", "GOGC", "file:ETCD_KEY_FILE", "unit_User", "unit:", "manifest:", "image:", "binary:"),
                 entry.items());
         assertEquals(items, entry.items().stream().map(ConfigItem::parse).toList());
     }

@@ -51,7 +51,7 @@ final class LongOutageAdviceTest {
                         cluster.unreachable(1, Liveness.ALIVE).removed(2).listAge(Duration.ofHours(1)))
                 .changed(ConfigItem.BINARY);
 
-        assertEquals("Undo that change", fixture.steps().get(0).purpose());
+        assertEquals("Undo that change by reinstalling the former binary", fixture.steps().get(0).purpose());
         assertOffersRebuild(true, fixture);
     }
 }

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import java.util.stream.Stream;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -25,6 +28,9 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Tests that a diagnosis says no less than the line that it rests on, and that only its quotation has free text. */
 final class QuotationTest {
 
+    private static final String FAILED_CONTROL_PROCESS =
+            "etcd.service: Control process exited, code=exited, status=1/FAILURE";
+
     @ParameterizedTest
     @CsvSource(delimiter = '~', textBlock = """
             {"level":"fatal","ts":"2026-12-31T11:56:13.2Z","caller":"a.go:2","msg":"discovery failed","error":"no \\"x\\""} ~ 11:56:13 no "x"
@@ -48,12 +54,14 @@ final class QuotationTest {
         "cannot write to WAL directory: open /wal/.touch, read-only file system, findmnt -T /wal",
         "open /var/log/secret.log, read-only file system, findmnt -O ro",
         "write /wal/0.wal, read-only file system, dmesg",
+        "rename /var/lib/etcd/member/wal.tmp, read-only file system, findmnt -T /var/lib/etcd; dmesg",
+        "listen tcp 10.0.0.1:2380: socket, address family not supported, systemctl cat",
         "cannot access data directory: open /var/lib/etcd/.touch, input/output error, dmesg",
         "cannot access data directory: open /var/lib/etcd/.touch, no space left on device, df -i",
         "cannot access data directory: open /var/lib/etcd/.touch, too many open files, Raise that limit",
         "failed to list data directory: open /var/lib/etcd, not a directory, namei -l /var/lib/etcd",
         "cannot access data directory: open /var/lib/etcd/.touch, permission denied, Compare the owner",
-        "open /etc/secret.pem, no such file or directory, Check the configured files"
+        "open /etc/secret.pem, no such file or directory, Correct the certificate"
     })
     void diagnose_osError_isNamedEverywhereAndSelectsStep(String attempt, String error, String step) {
         EvidenceFixture fixture = exitedWith(attempt + ": " + error).setting("wal-dir", "/wal");
@@ -192,6 +200,117 @@ final class QuotationTest {
 
         assertTrue(report.contains(expected), report);
         assertFalse(report.contains("secret"), report);
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '~', quoteCharacter = '"', textBlock = """
+            exit-code ~ 203 ~ Failed to start etcd.service. ~ 203/EXEC
+            exit-code ~ 217 ~ Failed to start etcd.service. ~ User=
+            exit-code ~ 226 ~ Failed to start etcd.service. ~ 226/NAMESPACE
+            signal ~ 31 ~ Failed to start etcd.service. ~ SIGSYS
+            core-dump ~ 11 ~ Failed to start etcd.service. ~ SIGSEGV
+            success ~ 0 ~ Condition check resulted in etcd being skipped. ~ a condition
+            success ~ 0 ~ Assertion failed for etcd.service. ~ an assertion
+            exit-code ~ 217 ~ Dependency failed for etcd.service. ~ a unit that it requires
+            resources ~ 203 ~ e: Failed to load environment files: Gone|e: Failed to run 'start' task: Gone ~ EnvironmentFile=
+            """)
+    void diagnose_reasonOfSystemd_isNamedEverywhere(String result, int status, String journal, String expected) {
+        ActiveState state = result.equals("success") ? ActiveState.INACTIVE : ActiveState.FAILED;
+        EvidenceFixture fixture = EvidenceFixture.down(3, EvidenceFixture.unit(state, "dead", result, status, 0))
+                .systemdSays(List.of(), journal.split("\\|", -1));
+
+        assertNamedEverywhere(expected, fixture);
+        assertTrue(fixture.steps().get(0).text().contains("systemctl cat"));
+        assertEquals(
+                "Undo that change, and reload the unit: systemctl daemon-reload",
+                fixture.changed(ConfigItem.directive("User")).steps().get(0).text());
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '~', textBlock = """
+            etcd Version: 3.4|file descriptor limit[128] of etcd process is too low ~ open files
+            runtime/cgo: pthread_create failed: Resource temporarily unavailable|SIGABRT: abort|gs 0x0 ~ a thread
+            fatal error: newosproc|runtime stack: ~ a thread
+            fatal error: out of memory allocating heap arena map|runtime stack: ~ allocate memory
+            name = m1|panic: cannot open database at /db (cannot allocate memory) ~ allocate memory
+            name = m1|panic: cannot open database at /db (write /db: file too large) ~ file too large
+            """)
+    void diagnose_resourceLimit_isNamedAndDoesNotBlameData(String log, String expected) {
+        EvidenceFixture fixture = failed("exit-code", 2).withLog(log.split("\\|", -1));
+
+        assertNamedEverywhere(expected, fixture);
+        assertEquals(Assessment.Data.USABLE, fixture.assess().data());
+        assertTrue(fixture.steps().get(0).text().startsWith("Raise that limit"));
+    }
+
+    /** A command has no status after a daemon-reload. */
+    @ParameterizedTest
+    @ValueSource(strings = {"code=exited ; status=1", "code=(null) ; status=0/0"})
+    void diagnose_failedCommand_isNamedUnlessEtcdHasFailed(String end) {
+        List<String> commands = List.of(command("/bin/false", "no", end));
+        List<String> journal = List.of("Starting etcd...", FAILED_CONTROL_PROCESS, "Failed to start etcd.");
+
+        assertNamedEverywhere("ExecStartPre=", failed("exit-code", 0).systemdSays(commands, List.of(), journal));
+        assertNamedEverywhere("ExecStartPost=", failed("exit-code", 15).systemdSays(List.of(), commands, journal));
+        assertNamedEverywhere(
+                "port is in use", exitedWith("bind: address already in use").systemdSays(List.of(), commands, journal));
+    }
+
+    @Test
+    void diagnose_failedStopCommand_isNoFailedStart() {
+        EvidenceFixture fixture = failed("exit-code", 15)
+                .systemdSays(
+                        List.of(command("/bin/true", "no", "code=(null) ; status=0/0")),
+                        FAILED_CONTROL_PROCESS, "Failed to start etcd.", "Starting etcd...", FAILED_CONTROL_PROCESS, "Stopped etcd.");
+
+        assertEquals(Optional.empty(), fixture.assess().failure());
+    }
+
+    @Test
+    void diagnose_failedListener_namesItsSetting() {
+        EvidenceFixture fixture = exitedWith("listen tcp 10.0.0.2:2379: bind: cannot assign requested address")
+                .setting("listen-client-urls", "https://127.0.0.1:2379,https://10.0.0.2:2379")
+                .setting("advertise-client-urls", "https://10.0.0.2:2379")
+                .setting("listen-metrics-urls", "http://10.0.0.2:237");
+
+        assertEquals(List.of(ConfigItem.setting("listen-client-urls")), fixture.assess().settingsInError());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "unit_User, 'Undo that change, and reload the unit'",
+        "unit_Environment ETCD_MAX_WALS, Compare the owner",
+        "file:ETCD_DATA_DIR, Undo that change of the owner or mode",
+        "binary:, Undo that change by reinstalling"
+    })
+    void steps_deniedAccessAfterChange_dependOnWhatHasChanged(String keys, String expected) {
+        List<NextStep> steps = exitedWith("cannot access data directory: permission denied")
+                .changed(Detail.Suspicion.SUSPECT, Stream.of(keys.split(" ")).map(ConfigItem::parse).toList())
+                .steps();
+
+        assertTrue(steps.get(0).text().startsWith(expected), steps::toString);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void steps_lateChangeWithoutOtherCause_undoItOnceEtcdComplains(boolean complains) {
+        EvidenceFixture fixture = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.ACTIVATING, "start", "success", 0, 0))
+                .changed(Detail.Suspicion.POSSIBLE_REPAIR, List.of(ConfigItem.setting("peer-cert-allowed-cn")));
+        if (complains) {
+            fixture.cluster(cluster -> cluster.finding(Finding.of(Symptom.REJECTS_CONNECTIONS, ClusterFixture.id(1))));
+        }
+
+        assertEquals(complains, fixture.steps().get(0).text().startsWith("Undo"));
+    }
+
+    private static void assertNamedEverywhere(String expected, EvidenceFixture fixture) {
+        Assessment state = fixture.assess();
+        Detail cause = new Detail.Cause(state.failure().orElseThrow(), state.osError());
+        Detail received = FindingExchange.Entry.of(Finding.of(Symptom.DOWN, ClusterFixture.id(1), cause)).decode(Symptom.DOWN);
+        String elsewhere = Finding.of(Symptom.DOWN, ClusterFixture.id(1), received).describe(state.cluster());
+
+        assertTrue(state.cause().contains(expected), state::cause);
+        assertTrue(elsewhere.contains(expected), elsewhere);
     }
 
     private static void assertOnlyQuotationHasSecret(FindingView cause) {

@@ -1,5 +1,10 @@
 package io.etcdagent.daemon.decision.preflight;
 
+import java.util.stream.Collectors;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.UnitState;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
@@ -50,6 +55,7 @@ final class ChangeTrackerTest {
 
     private Path certificate;
     private ChangeTracker tracker;
+    private List<Path> unitFiles = List.of();
     private int starts;
     private boolean inMaintenance;
     private Optional<NextStart.Pod> pod = Optional.empty();
@@ -97,7 +103,7 @@ final class ChangeTrackerTest {
                 EtcdSettings.of(command, directory),
                 Optional.empty(),
                 running,
-                new NextStart.Sources(List.of(), List.of(), Optional.empty(), Optional.empty(), pod),
+                new NextStart.Sources(unitFiles, List.of(), Optional.empty(), Optional.empty(), pod),
                 Optional.empty(),
                 false,
                 errors,
@@ -147,6 +153,41 @@ final class ChangeTrackerTest {
 
         assertEquals(4, details.size());
         assertFalse((details + Files.readString(directory.resolve("last-good.json"))).contains(SECRET));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "User=other|Type=notify, unit_User",
+        "Type = notify, unit_User",
+        "User=etcd|Type=notify|User=|LimitAS=1, unit_LimitAS unit_User",
+        "User=etcd|Type=notify|Environment=A=1 \\|# note|Token=made-up-secret, unit_Environment",
+        "User=etcd|#Group=x|Type=notify, unit:"
+    })
+    void check_editedUnit_namesDirectivesWithoutValues(String lines, String expected) throws IOException {
+        unitFiles = List.of(Files.writeString(directory.resolve("etcd.service"), "User=etcd\nType=notify\n"));
+        workWith("ETCD_NAME", "m1");
+        restartAgent();
+        Files.writeString(unitFiles.get(0), lines.replace('|', '\n'));
+
+        Finding.Clues clues = find(DOWN, ActiveState.FAILED).orElseThrow().clues();
+        workWith("ETCD_NAME", "m1");
+
+        assertEquals(expected, clues.items().stream().map(ConfigItem::key).collect(Collectors.joining(" ")));
+        assertFalse((clues + Files.readString(directory.resolve("last-good.json"))).contains(SECRET));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, true", "7, false"})
+    void check_memberServesButStartNeverCompletes_isNoGoodSetup(long mainPid, boolean shownAtOnce) throws IOException {
+        unitFiles = List.of(Files.writeString(directory.resolve("type.conf"), "[Service]\nType=forking\n"));
+        UnitState starting = new UnitState(
+                ActiveState.ACTIVATING, "start", Optional.of("new"), Optional.empty(), mainPid, ServiceResult.SUCCESS, 0, 0);
+        for (int minute = 0; minute < 3; minute++) {
+            assertEquals(shownAtOnce, tracker.check(WELL, starting, false, true).isPresent());
+            nanos.addAndGet(ChangeTracker.PROBATION.toNanos() + 1);
+        }
+
+        assertEquals(List.of(unitFiles.get(0) + " was added. That changes the unit's Type=."), check(DOWN, ActiveState.FAILED));
     }
 
     private Path workWithManifest(String text, String image) {
