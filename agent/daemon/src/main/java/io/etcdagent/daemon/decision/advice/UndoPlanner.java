@@ -60,7 +60,7 @@ final class UndoPlanner {
                 .localChange()
                 .map(change -> new UndoPlanner(state, gates, change))
                 .filter(UndoPlanner::couldBeCause)
-                .filter(planner -> !planner.mayBeRepair())
+                .filter(planner -> !planner.mayBeRepair() || planner.isOnlyClue(otherwise))
                 .filter(UndoPlanner::canUndo)
                 .map(planner -> planner.undoOr(otherwise));
     }
@@ -85,7 +85,6 @@ final class UndoPlanner {
                 && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
     }
 
-    
 
     /**
      * Returns whether the change followed the failure, and neither etcd's error nor the state of the data points to it.
@@ -93,8 +92,31 @@ final class UndoPlanner {
     private boolean mayBeRepair() {
         return change.detail() == Suspicion.POSSIBLE_REPAIR
                 && change.action() != RepairAction.START
-                && !change.clues().items().stream().allMatch(this::isInError)
+                && !change.changedItems().stream().allMatch(this::isInError)
                 && !movesData();
+    }
+
+    /** Returns whether etcd runs, and the plan can only point to its log. */
+    private boolean isOnlyClue(Plan otherwise) {
+        return state.process() == ProcessState.RUNNING
+                && state.failure().isEmpty()
+                && otherwise.steps().stream().limit(1).anyMatch(step -> step.is(Control.LOG));
+    }
+
+    
+
+    /** Returns how to undo a change that is no edit, as the end of a sentence, or else an empty string. */
+    private static String describeUndo(List<ConfigItem> items) {
+        if (items.equals(List.of(ConfigItem.BINARY))) {
+            return " by reinstalling the former binary";
+        }
+        List<ConfigItem> paths = items.stream().flatMap(item -> item.namingSetting().stream()).toList();
+        if (paths.size() < items.size()) {
+            return "";
+        }
+        return paths.stream().anyMatch(ConfigItem::locatesData)
+                ? " of the owner or mode"
+                : " of the file's content, owner or mode";
     }
 
     private boolean isInError(ConfigItem item) {
@@ -219,7 +241,7 @@ final class UndoPlanner {
         // A move of the data can be undone by itself. Other changes beside a late one may be repairs.
         boolean partial = movesData()
                 && (!canRestoreManifest() || (change.detail() == Suspicion.POSSIBLE_REPAIR && items.size() > 1));
-        String purpose = partial ? "Undo the change of the data's location" : "Undo that change";
+        String purpose = partial ? "Undo the change of the data's location" : "Undo that change" + describeUndo(items);
         NextStart.Pod pod = changedPod().orElse(null);
         if (pod != null) {
             // The kubelet applies a manifest at once, so undoing the change is a restart.
@@ -233,7 +255,7 @@ final class UndoPlanner {
                             : Step.manual(purpose
                                     + " once the other members are healthy, because the kubelet then restarts etcd"));
         }
-        Step undo = items.contains(ConfigItem.UNIT)
+        Step undo = items.stream().anyMatch(ConfigItem::isOfUnit)
                 ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
                 : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));
         return Plan.of(RepairAction.FIX_MANUALLY, undo).or(apply.stream().toList());
