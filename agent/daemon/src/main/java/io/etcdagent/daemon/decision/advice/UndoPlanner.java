@@ -216,7 +216,7 @@ final class UndoPlanner {
         return state.remedy().filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY);
     }
 
-    /** Returns the fix for etcd's own error as optional steps, because the change may be a coincidence. */
+    /** Returns the first step of the fix for etcd's own error as an alternative, because the change may be a coincidence. */
     private List<Step> alternativeFix(Plan otherwise) {
         List<Step> fix = retryRemedy()
                 .map(Remedy::steps)
@@ -228,13 +228,7 @@ final class UndoPlanner {
         }
         Step first = (fix.get(0).is(Control.LOG) ? fix.get(0).withPurpose("Read etcd's log") : fix.get(0))
                 .afterClause("If that does not help, or was intended");
-        // Not a start: if the one after the undoing has failed, the agent keeps trying and refuses another.
-        List<Step> last = isDown() ? List.of(Step.here("After that, to see the next step", Show.PROGRESS)) : List.of();
-        return Stream.of(List.of(first), fix.subList(1, fix.size()), last)
-                .flatMap(List::stream)
-                .map(Step::optional)
-                .toList();
-    }
+        return List.of(first.optional()); }
 
     private Plan undo(Optional<Step> apply) {
         List<ConfigItem> items = change.clues().items();

@@ -284,7 +284,7 @@ final class FailureCatalog {
                     .describe("etcd on {member} cannot read or write {data}{error}.")
                     .explain(
                             "The mount, the file owner, the file mode, SELinux or AppArmor can deny access. Files that root has copied often have the wrong owner.")
-                    .nextStep(FailureCatalog::restoreAccess)
+                    .nextStep(evidence -> relieveHostOr(evidence, correctOwner(evidence)))
                     .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
@@ -355,8 +355,7 @@ final class FailureCatalog {
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("A host name in the peer URLs of {member} does not resolve.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
-                    .nextStep("Test the name resolution", FailureCatalog::resolvePeers)
-                    .nextStep("Correct DNS, /etc/hosts or the URL", Control.SETTINGS)
+                    .nextStep("Correct DNS, /etc/hosts or the URL. To test the result", FailureCatalog::resolvePeers)
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
                     .logPatterns("detected disallowed v2 WAL")
@@ -379,8 +378,7 @@ final class FailureCatalog {
                     .logPatterns("incompatible with current running cluster")
                     .describe("The installed etcd is older than the cluster version.")
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
-                    .nextStep("Compare the versions", Show.MEMBERS, new Shell("etcd --version"))
-                    .manualStep("Install the version that the other members run.")
+                    .nextStep("Install the version that the other members run. To compare them", Show.MEMBERS, new Shell("etcd --version"))
                     .thenRetry()
                     .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
 
@@ -405,8 +403,7 @@ final class FailureCatalog {
                     .describe("ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain(
                             "A joining member validates the setting against the member list, including members that were added but never started.")
-                    .nextStep("Compare them", Show.MEMBERS, Control.SETTINGS)
-                    .manualStep("List every member in the setting.")
+                    .nextStep("List every member in the setting. To compare them", Show.MEMBERS, Control.SETTINGS)
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logPatterns("PeerURLs: no match found for existing member")
@@ -414,8 +411,7 @@ final class FailureCatalog {
                     .logPatterns("error validating peerURLs ")
                     .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain("A joining member resolves the host names and compares every URL.")
-                    .nextStep("List the peer URLs", evidence -> evidence.etcdctl("member", "list"))
-                    .nextStep("Correct the settings", Control.SETTINGS)
+                    .nextStep("Correct the setting. To list the peer URLs", evidence -> evidence.etcdctl("member", "list"))
                     .nextStep(Step.at(Place.OPERATOR_CHOOSES, "If another member has a new address", Show.CAUSE)
                             .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
@@ -424,10 +420,8 @@ final class FailureCatalog {
                     .logPatterns("could not retrieve cluster information from the given (?i:urls)")
                     .describe("{member} cannot join because none of its peers is reachable.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
-                    .nextStep(Step.here("To check the peers", Show.CAUSE)
-                            .on(Place.OTHER_HOSTS))
-                    .nextStep("Test the connection from this host", FailureCatalog::contactPeer)
-                    .nextStep("Read etcd's log", Control.LOG)
+                    .nextStep(Step.here("To check the peers", Show.CAUSE).on(Place.OTHER_HOSTS))
+.nextStep("Test the connection from this host", FailureCatalog::contactPeer)
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
@@ -474,10 +468,7 @@ final class FailureCatalog {
             failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
                     .provenBy(Evidence::certificateInvalid)
                     .describe("A certificate has expired or is not yet valid.")
-                    .nextStep(Step.at(Place.EVERY_HOST, "To find the certificate files", Control.SETTINGS))
-                    .nextStep("Check their validity periods", new Shell("openssl x509 -in FILE -noout -dates"))
-                    .nextStep("Check the clock", new Shell("date -u"))
-                    .manualStep("Renew the certificate. etcd loads it for new connections without a restart.")
+                    .nextStep("Check the clock, then renew the certificate; etcd needs no restart. To list the files", ControlAgent.CHECK_CONFIG)
                     .nextStep(Step.manual(Thresholds.CA_ROTATION_GUIDE).optional())
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
@@ -545,8 +536,7 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .describe(
                             "etcd exited before opening its data, so the cause is in its settings or on its host{error}.")
-                    .nextStep(FailureCatalog::relieveHost)
-                    .nextStep("Correct the error shown in the log line", Control.SETTINGS)
+                    .nextStep(evidence -> relieveHostOr(evidence, List.of(Step.here("Correct the error shown in the log line", Control.SETTINGS))))
                     .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
@@ -563,11 +553,7 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .describe("{member} exited with an error{error}.")
-                    .nextStep(FailureCatalog::relieveHost)
-                    .nextStep("If the log line refers to a setting, correct it", Control.SETTINGS)
-                    .nextStep("Read the preceding log lines", Control.LOG)
-                    .manualStep(
-                            "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
+                    .nextStep(evidence -> relieveHostOr(evidence, List.of(Step.here("Correct any setting that the error names, or try a newer patch version. To read the preceding lines", Control.LOG))))
                     .thenRetry()
                     .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 
@@ -752,10 +738,9 @@ final class FailureCatalog {
         };
     }
 
-    /** Returns the steps for inaccessible data. Its owner is suspected unless etcd's error has another remedy. */
-    private static List<Step> restoreAccess(Evidence evidence) {
+    private static List<Step> relieveHostOr(Evidence evidence, List<Step> otherwise) {
         List<Step> steps = relieveHost(evidence);
-        return steps.isEmpty() ? correctOwner(evidence) : steps;
+        return steps.isEmpty() ? otherwise : steps;
     }
 
     private static List<Step> correctOwner(Evidence evidence) {

@@ -39,35 +39,20 @@ enum StatedError {
         return new Failure.Builder(id, Failure.Severity.FATAL)
                 .logPatterns(regex)
                 .describe("{member} is down because " + Finding.describeCause(id) + "{error}.")
-                .nextStep(evidence -> steps())
+                .nextStep(step())
                 .thenRetry()
                 .build(
                         "Do not wipe or replace the member, or disable TLS, to work around this.",
                         RecoveryAdvice.NOT_RECOMMENDED);
     }
 
-    private List<Step> steps() {
+    private Step step() {
         return switch (this) {
-            case PORT ->
-                List.of(
-                        Step.here("Find the process", new Shell("ss -ltnp")),
-                        Step.here("Stop that process, or change etcd's listen URLs", Control.SETTINGS));
-            case ADDRESS ->
-                List.of(
-                        Step.here("List the host's addresses", new Shell("ip -br address")),
-                        Step.here("Correct etcd's listen and advertise URLs", Control.SETTINGS));
-            case TLS_FILE ->
-                List.of(Step.here(
-                        "Correct the certificate, key or CA file, or make it readable by etcd's user", Control.SETTINGS));
-            case NAME ->
-                List.of(
-                        
-                        Step.here("Correct ETCD_NAME or ETCD_INITIAL_CLUSTER", Control.SETTINGS));
-            case PEER_URL ->
-                List.of(
-                        
-                        Step.here(
-                                "Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER", Control.SETTINGS));
+            case PORT -> Step.here("Stop the process that has the port, or change etcd's listen URLs. To find it", new Shell("ss -ltnp"));
+            case ADDRESS -> Step.here("Restore the address, or correct etcd's settings. To list the host's addresses", new Shell("ip -br address"));
+            case TLS_FILE -> Step.here("Correct the certificate, key or CA file, or make it readable by etcd's user", Control.SETTINGS);
+            case NAME -> Step.here("Correct ETCD_NAME or ETCD_INITIAL_CLUSTER", Control.SETTINGS);
+            case PEER_URL -> Step.here("Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER", Control.SETTINGS);
         };
     }
 }
