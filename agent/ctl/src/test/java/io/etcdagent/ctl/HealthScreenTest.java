@@ -69,7 +69,7 @@ final class HealthScreenTest extends CtlFixture {
 
         assertEquals("""
                 Cluster is degraded: e3 is down.
-                  etcd's log: read-only file system
+                  Log: read-only file system
 
                 NAME  VERDICT   ROLE   VERSION  DB SIZE
                 e1    healthy   voter  -        -

@@ -110,7 +110,7 @@ final class InspectCommandsTest extends CtlFixture {
         assertEquals(new CtlResult(5, """
                 Cluster is degraded: The disk of etcd-1 is so slow that a write takes longer
                     than anyone would wait.
-                  etcd's log: slow fdatasync
+                  Log: slow fdatasync
                 Warning: Work is pending.
 
                 NAME    VERDICT    ROLE    VERSION  DB SIZE

@@ -272,7 +272,7 @@ final class HealthScreen {
     private List<String> formatLogLine(Reason reason) {
         return reason.logLine() == null
                 ? List.of()
-                : Paragraph.wrap("  etcd's log: " + reason.logLine(), "      ", columns);
+                : Paragraph.wrap("  Log: " + reason.logLine(), "      ", columns);
     }
 
     private List<String> formatWarning(Reason warning) {

@@ -136,7 +136,7 @@ final class QuorumRows extends Rows {
                             + silent.get(0).peerUrls().get(0)
                             + " leads to this host. If that is intended, start its etcd"));
         }
-        Optional<Finding> cause = target.isQuorumLossExplained() ? findCause(otherVoters()) : Optional.empty();
+        Optional<Finding> cause = target.quorumLossCause();
         if (cause.isPresent()) {
             Plan fix = fix(cause.get());
             return silent.isEmpty() ? fix : fix.or(Step.FIND_CAUSE.on(hosts(silent)).optional());

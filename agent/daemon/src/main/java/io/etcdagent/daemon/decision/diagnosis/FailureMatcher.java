@@ -172,7 +172,7 @@ final class FailureMatcher {
      */
     private static boolean isSecondary(Match candidate, List<Match> matches, Evidence evidence) {
         if (candidate.failure().id() == DiagnosisId.NO_QUORUM) {
-            return evidence.cluster().isQuorumLossExplained();
+            return evidence.cluster().quorumLossCause().isPresent();
         }
         if (!candidate.proven()
                 && candidate.failure().severity() != Severity.FATAL

@@ -397,9 +397,16 @@ public record ClusterView(
                 && finding.suspects(this).stream().anyMatch(id -> status(id).filter(MemberStatus::isLeader).isPresent());
     }
 
-    /** Returns whether enough voters run, and a finding says why they do not serve. */
-    public boolean isQuorumLossExplained() {
-        return !waitsForOthers() && findings.stream().anyMatch(finding -> finding.rank(this).harm() == Rank.Harm.OUTAGE);
+    /** Returns the finding that says why there is no quorum, although enough voters run. */
+    public Optional<Finding> quorumLossCause() {
+        if (waitsForOthers() || localMember().filter(local -> liveness(local) == Liveness.ALIVE).isEmpty()) {
+            return Optional.empty();
+        }
+        // Neither a voter that is down nor one with other data keeps the running ones from electing a leader.
+        return findings.stream()
+                .filter(finding -> finding.symptom() != Symptom.DOWN && finding.id() != DiagnosisId.DIVERGED)
+                .filter(finding -> finding.rank(this).harm() == Rank.Harm.OUTAGE)
+                .findFirst();
     }
 
     /** Returns why the local member does not serve, or would not, because of its host or the network. */

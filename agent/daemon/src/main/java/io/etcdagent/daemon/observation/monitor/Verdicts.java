@@ -163,7 +163,7 @@ public final class Verdicts {
         List<Reason> reasons = clusterWideFindings(view);
         describeQuorum(view)
                 .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.QUORUM, message)
-                        .consequenceIf(view.replacementCluster().isPresent() || view.isQuorumLossExplained())));
+                        .consequenceIf(view.replacementCluster().isPresent() || view.quorumLossCause().isPresent())));
         List<Member> members = view.members().map(MemberList::members).orElse(List.of()).stream()
                 .sorted(Comparator.comparing(Member::name))
                 .toList();

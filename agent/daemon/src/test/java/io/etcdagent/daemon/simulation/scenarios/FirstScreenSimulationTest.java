@@ -227,6 +227,23 @@ class FirstScreenSimulationTest {
     }
 
     @Test
+    void quorumIsLostAfterCauseWasPublished_advisesNoReplacement() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            for (SimulatedHost host : List.of(cluster.host3, cluster.host2)) {
+                host.unit().stopManually();
+                host.wipeData();
+                cluster.sleep(Duration.ofSeconds(25));
+            }
+
+            HealthReport report = cluster.health(cluster.host2);
+
+            assertTrue(report.reasons().get(0).is(ReasonKind.QUORUM), report::toString);
+            assertEquals(List.of("etcd-agentctl health"), commands(report));
+        });
+    }
+
+    @Test
     void memberIsRemoved_theOthersWarnUntilItsHostHasLeft() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
