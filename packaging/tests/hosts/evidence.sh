@@ -297,7 +297,7 @@ scenario_evidence_first_start_wrong_name() {
         assert for_each_host start_agent && assert for_each_host queue_etcd_start &&
         advises_no_replacement host1 5 'host3 is down because its ETCD_NAME is not in ETCD_INITIAL_CLUSTER.*run on host3' &&
         advises_no_replacement host3 5 'Next: Correct ETCD_NAME' && assert layout_debian host3 &&
-        advises_no_replacement host3 5 'Next: to start etcd' && assert run_printed host3 'systemctl start' && assert await_idle_cluster || return 1
+        advises_no_replacement host3 5 'Next: Only if the cluster is new, start etcd' && assert run_printed host3 'systemctl start' && assert await_idle_cluster || return 1
     assert reset_etcd_host host3 && assert start_agent host3 && mentions host3 'data of host3 is missing.*etcd-agentctl recover' &&
         assert exits_with 0 ctl host3 recover --yes && ends_with_new_cluster
 }

@@ -222,7 +222,7 @@ public final class FindingSteps {
      * CA has changed can reach no member, and so cannot publish that.
      */
     private List<Step> restoreCa() {
-        Step restore = Step.manual("Restore the previous CA, certificates and keys. " + Thresholds.CA_ROTATION_GUIDE);
+        Step restore = Step.manual("Correct that setting, or restore the previous CA, certificates and keys. " + Thresholds.CA_ROTATION_GUIDE);
         return finding.isReported()
                         || cluster.localId().filter(finding.peers()::contains).isPresent()
                         || finding.peers().size() > 1

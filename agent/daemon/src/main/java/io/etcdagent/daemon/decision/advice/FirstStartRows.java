@@ -29,7 +29,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 final class FirstStartRows extends Rows {
 
     private static final Step IF_NOT_NEW =
-            Step.manual("If the cluster has run before, see " + Runbook.FIRST_START).optional();
+            Step.manual("If it has run before or was restored, see " + Runbook.FIRST_START).optional();
 
     FirstStartRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -48,10 +48,8 @@ final class FirstStartRows extends Rows {
         if (state.remedy().filter(remedy -> remedy.urgency() == Assessment.Remedy.Urgency.BEFORE_RETRY).isPresent()) {
             return Plan.of(RepairAction.FIX_MANUALLY);
         }
-        Plan check = Plan.of(
-                RepairAction.FIX_MANUALLY,
-                Step.here("Check that the peers run, and their URLs, firewalls and certificates", Control.SETTINGS));
-        return state.firstStart() == FirstStart.CONFIRMED ? check : check.or(IF_NOT_NEW);
+        Step check = Step.here("Check that the peers run, and their URLs, ports and certificates", Control.SETTINGS);
+        return state.firstStart() == FirstStart.CONFIRMED ? Plan.of(RepairAction.FIX_MANUALLY, check) : ifClusterIsNew(check);
     }
 
     /**
@@ -65,25 +63,33 @@ final class FirstStartRows extends Rows {
                     RepairAction.FIX_MANUALLY,
                     Step.here("List all members in ETCD_INITIAL_CLUSTER, or etcd creates a second cluster", Control.SETTINGS));
         }
-        Step start = state.data() == Data.ABSENT || (confirmed && state.data() == Data.USABLE)
-                ? startUnit("To start etcd")
-                : bootstrapAgain();
-        return confirmed
-                ? Plan.of(RepairAction.START, start)
-                : Plan.of(RepairAction.FIX_MANUALLY, start.afterClause("Only if the cluster is new").optional(), IF_NOT_NEW);
+        if (confirmed && state.data() == Data.USABLE) {
+            return Plan.of(RepairAction.START, startUnit("To start etcd"));
+        }
+        return ifClusterIsNew(state.data() == Data.ABSENT ? startUnit("Start etcd") : bootstrapAgain());
     }
 
-    /** Returns the step that renames the data and starts etcd. It fails on another host, and if it is repeated. */
+    /**
+     * Leaves a bootstrap to the operator. Without a quorum, this host may have been reinstalled. With one, the others may
+     * have been restored from a snapshot, whose keys they would never send to a member that bootstraps.
+     */
+    private static Plan ifClusterIsNew(Step step) {
+        return Plan.of(RepairAction.FIX_MANUALLY, step.afterClause("Only if the cluster is new").optional(), IF_NOT_NEW);
+    }
+
+    /** Returns the step that renames the data and starts etcd. It fails on another host, and once etcd has run again. */
     private Step bootstrapAgain() {
         LocalMember config = state.host().config().orElseThrow();
         Path member = config.settings().dataDirectory().value().resolve("member");
-        String suffix = ".unused-" + gates.unit().flatMap(UnitState::since).orElse(Instant.EPOCH).getEpochSecond();
+        long examined = gates.observedAt().getEpochSecond() + 1;
+        String suffix = ".unused-" + examined;
         List<Action> actions = new ArrayList<>();
         actions.add(KubeadmSpelling.requireHost(state.host().node().host()));
+        actions.add(new Shell("! find " + ShellWords.quote(member) + " -newermt @" + examined + " | grep -q ."));
         Stream.concat(Stream.of(member), config.walDirectory().filter(wal -> !wal.startsWith(member)).stream())
                 .map(path -> new Shell("mv -T " + ShellWords.quote(path) + " " + ShellWords.quote(path + suffix)))
                 .forEach(actions::add);
         actions.add(Control.START);
-        return startUnit("To move aside the data, which holds no write, and start etcd").withActions(actions);
+        return startUnit("Move aside the data, which holds no write, and start etcd").withActions(actions);
     }
 }

@@ -76,6 +76,8 @@ final class FirstStartEvidence {
                 && cluster.clusterMismatch().isEmpty()
                 && cluster.dataLoss().cluster().isEmpty()
                 && cluster.localChange().isEmpty()
+                // A revision takes a log entry, unless it was restored. A restore also lists members that have never joined.
+                && cluster.statuses().allMatch(status -> status.revision() <= status.raftIndex())
                 && evidence.log().relevantInvocation().exitReport().stream()
                         .flatMap(line -> FailureCatalog.findLogMatch(line, true).stream())
                         .noneMatch(match -> match.failure().kind() == Failure.Kind.DATA);

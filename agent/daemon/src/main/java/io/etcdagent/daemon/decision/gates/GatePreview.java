@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.gates;
 
+import java.time.Instant;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataContents;
 import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
@@ -76,6 +78,11 @@ public final class GatePreview {
     /** Returns the state of the unit on which the gates are judged, or empty if it is unreadable. */
     public Optional<UnitState> unit() {
         return observation.unit();
+    }
+
+    /** Returns the time of the health check, after which etcd's data was examined. */
+    public Instant observedAt() {
+        return observation.observedAt();
     }
 
     /** Judges a start by any means, including systemctl. */

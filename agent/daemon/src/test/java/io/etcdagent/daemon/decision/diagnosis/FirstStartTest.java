@@ -90,7 +90,8 @@ final class FirstStartTest {
                                 .cluster(cluster -> cluster.neverJoined(3).local(Optional.empty())),
                         "a mark", newMember(FAILED).highWaterMark(2, 9),
                         "a stale list", newMember(FAILED).cluster(cluster -> cluster.listAge(Duration.ofSeconds(1))),
-                        "a log", newMember(FAILED).walEndingAt(9),
+                        "a restored cluster", newMember(FAILED).cluster(cluster -> cluster.applied(2, ClusterFixture.COMMIT_INDEX + 1)),
+"a log", newMember(FAILED).walEndingAt(9),
                         "a cached list", withoutData(FAILED).cluster(cluster -> cluster.unreachable(2).unreachable(3)),
                         "a peer's word", noCluster().withLog("member 8e9e05c52164694d has already been bootstrapped"),
                         "a volume", noCluster().preflight(PreflightFinding.Kind.VOLUME_NOT_MOUNTED),
@@ -100,9 +101,8 @@ final class FirstStartTest {
     }
 
     @Test
-    void withoutQuorum_leavesTheStartToTheOperator() {
-        for (EvidenceFixture fixture : List.of(noCluster().withLog(WRONG_NAME), newCluster(STOPPED))) {
-            assertEquals(FirstStart.PRESUMED, fixture.assess().firstStart());
+    void bootstrap_isLeftToTheOperator() { EvidenceFixture confirmed = newMember(STOPPED);
+for (EvidenceFixture fixture : List.of(noCluster().withLog(WRONG_NAME), newCluster(STOPPED), confirmed)) { assertEquals(fixture.equals(confirmed) ? FirstStart.CONFIRMED : FirstStart.PRESUMED, fixture.assess().firstStart());
             assertEquals(
                     List.of(NextStep.Condition.OTHER),
                     fixture.steps().stream().filter(step -> step.text().contains(START)).map(NextStep::condition).toList());
@@ -124,7 +124,7 @@ final class FirstStartTest {
     void stoppedMember_movesOnlyDataWithAnotherClusterId() {
         String steps = commands(newMember(STOPPED).blankData(FOREIGN).setting("wal-dir", "/wal/etcd")).toString();
 
-        assertTrue(steps.matches(".*uname.* mv -T /var/lib/etcd/member \\S+ && mv -T /wal/etcd \\S+ && " + START + "]"), steps);
+        assertTrue(steps.matches(".*uname.* -newermt .* mv -T /var/lib/etcd/member \\S+ && mv -T /wal/etcd \\S+ && " + START + "]"), steps);
         assertEquals(List.of(START), commands(newMember(STOPPED).blankData(EvidenceFixture.PRESENT)));
     }
 
