@@ -302,6 +302,43 @@ scenario_evidence_first_start_wrong_name() {
         assert exits_with 0 ctl host3 recover --yes && ends_with_new_cluster
 }
 
+# The agent of host3 knows its member, and publishes a record for it, before that has ever served.
+scenario_evidence_first_start_wrong_setting() {
+    assert for_each_host reset_etcd_host && assert append_setting ETCD_QUOTA_BACKEND_BYTES=8G host3 &&
+        assert for_each_host start_agent && assert for_each_host queue_etcd_start && assert await 60 has_keys host1 /etcd-agent/high-water/ 3 &&
+        advises_no_replacement host1 5 'host3 is down .*ETCD_QUOTA_BACKEND_BYTES' && assert layout_debian host3 &&
+        advises_no_replacement host3 5 'Next: Only if the cluster is new, start etcd' && assert run_printed host3 'systemctl start' &&
+        ends_with_new_cluster
+}
+
+# With etcd 3.6, a restored member that has not started is listed just like an initial one.
+scenario_evidence_restore_forgets_one_host() {
+    local name binaries snapshot=/var/tmp/snapshot.db
+    binaries=$(etcd_directory 3.6) && for name in $(seq 50); do etcdctl_with_long_timeout host1 put "/restored/$name" v >/dev/null; done &&
+        assert etcdctl_with_long_timeout host1 snapshot save "$hosts_work/snapshot.db" && assert for_each_host reset_etcd_host || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert install_etcd "$name" "$binaries" && append_setting ETCD_INITIAL_CLUSTER_TOKEN=restored "$name" || return 1
+    done
+    for name in host1 host2; do
+        cp "$hosts_work/snapshot.db" "$(host_root "$name")$snapshot" && assert on_host "$name" sh -ec '. "$1"
+            etcdutl snapshot restore "$2" --data-dir "$3" --name "$ETCD_NAME" --initial-cluster "$ETCD_INITIAL_CLUSTER" \
+                --initial-cluster-token restored --initial-advertise-peer-urls "$ETCD_INITIAL_ADVERTISE_PEER_URLS" 2>/dev/null
+            chown -R etcd: "$3"' sh "$(settings_file)" "$snapshot" "$(data_directory)" && assert queue_etcd_start "$name" || return 1
+    done
+    assert for_each_host start_agent && mentions host3 'Next: .*etcd-agentctl recover' && assert output_lacks 'systemctl start' &&
+        assert exits_with 0 ctl host3 recover --yes && assert has_keys host3 /restored/ 50 && assert recreate_hosts && collect_report
+}
+
+# The members form an empty cluster with the former ID.
+scenario_evidence_data_directory_wrong_everywhere() {
+    local name
+    for name in $(seq 200); do etcdctl_with_long_timeout host1 put "/kept/$name" v >/dev/null || return 1; done
+    assert await 120 has_last_good host3 && assert exits_with 0 ctl host3 restart --settle 0 && assert for_each_host kill_etcd &&
+        assert for_each_host append_setting ETCD_DATA_DIR=/var/lib/etcd/new && assert for_each_host restart_etcd_at_once &&
+        mentions host3 'lost acknowledged writes.*ETCD_DATA_DIR in .*Next: The former directory' && assert for_each_host kill_etcd &&
+        assert for_each_host undo_setting && assert await 30 has_keys host3 /kept/ 200 && assert recreate_hosts && collect_report
+}
+
 # etcd-io/etcd#8318
 scenario_evidence_first_start_no_address_in_certificates() {
     local name
@@ -317,7 +354,7 @@ scenario_evidence_first_start_no_address_in_certificates() {
 
 # etcd-io/etcd#5139. host3 is corrected once the others have formed the cluster.
 scenario_evidence_first_start_tokens_differ() {
-    local name status=4
+    local name screen status=4
     assert for_each_host reset_etcd_host || return 1
     for name in "${cluster_hosts[@]}"; do append_setting "ETCD_INITIAL_CLUSTER_TOKEN=$name" "$name"; done
     assert for_each_host queue_etcd_start && assert for_each_host start_agent || return 1
@@ -325,10 +362,12 @@ scenario_evidence_first_start_tokens_differ() {
         [ "$name" != host3 ] || { status=5 && assert await 30 member_is_healthy host1; } || return 1
         advises_no_replacement "$name" "$status" 'different cluster IDs.*ETCD_INITIAL_CLUSTER_TOKEN.*systemctl stop' &&
             assert layout_debian "$name" && assert on_host "$name" systemctl stop etcd &&
-            advises_no_replacement "$name" "$status" 'holds no write' && assert run_printed "$name" '\[ $(uname' &&
+            advises_no_replacement "$name" "$status" 'holds no write' && screen=$output && assert run_printed "$name" '\[ $(uname' &&
             assert on_host "$name" sh -c "test -d $(data_directory)/member.unused-*" || return 1
     done
-    ends_with_new_cluster
+    # Pasted once the member serves, the command must not rename its data.
+    ends_with_new_cluster && assert on_host host3 sh -c "rm -r $(data_directory)/member.unused-*" &&
+        assert exits_with 1 on_host host3 sh -c "$(grep -o '\[ $(uname.*' <<<"$screen")" && assert on_host host3 test -d "$(data_directory)/member"
 }
 
 # openshift/openshift-ansible#6434. The agent first runs during the outage.

@@ -323,8 +323,8 @@ final class HealthScreen {
         if (tolerance == null) {
             return List.of();
         }
-        boolean impaired = report.members().stream().anyMatch(this::isImpaired);
-        return wrap("", impaired ? tolerance.summarize() + "." : tolerance.describe());
+        long shownAsHealthy = report.members().stream().filter(member -> member.verdict() == MemberVerdict.HEALTHY).count();
+boolean contradicts = shownAsHealthy < tolerance.healthyVoters() || report.members().stream().anyMatch(this::isImpaired); return wrap("", contradicts ? tolerance.summarize() + "." : tolerance.describe());
     }
 
     private List<String> formatShortTable() {

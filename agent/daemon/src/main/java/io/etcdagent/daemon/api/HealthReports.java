@@ -85,7 +85,8 @@ public record HealthReports(
         List<CheckView> critical = checks.stream()
                 .filter(check -> check.state() == CheckState.CRITICAL)
                 .toList();
-        critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check.message())));
+        // A diagnosis includes what the preflight has found.
+critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check.message()).consequenceIf(diagnosis.isPresent() && check.id().equals(CheckView.PREFLIGHT))));
         HealthReport report = cluster.health()
                 .report(
                         observation,

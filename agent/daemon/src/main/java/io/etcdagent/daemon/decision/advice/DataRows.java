@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.observation.cluster.Finding;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
@@ -75,6 +77,13 @@ final class DataRows extends Rows {
 
     private Plan chooseHistory() {
         Step accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
+        if (isServing() && target.localChange().filter(Finding::movesData).isPresent()) {
+            // A manual restore also uses a new directory, so only the operator knows which data is wanted.
+            return Plan.of(
+                    RepairAction.CHOOSE_CLUSTER,
+                    Step.manual("The former directory may have those writes. To go back to it, and lose any later ones, stop etcd on all hosts, undo the change, and start them").optional(),
+                    accept.withPurpose("Once the cluster has the data that you want"));
+        }
         if (canKeepUniqueWrites()) {
             return keepLocalWritesOr(accept.withPurpose("To give them up and continue with the restored data instead"));
         }

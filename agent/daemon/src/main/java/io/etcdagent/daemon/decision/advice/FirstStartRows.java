@@ -29,7 +29,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 final class FirstStartRows extends Rows {
 
     private static final Step IF_NOT_NEW =
-            Step.manual("If it has run before or was restored, see " + Runbook.FIRST_START).optional();
+            Step.manual("If it has run before or was restored, keep etcd stopped, and see " + Runbook.FIRST_START).optional();
 
     FirstStartRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -43,7 +43,7 @@ final class FirstStartRows extends Rows {
             // A running member could still find a quorum, so its data is judged again once it has stopped.
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
-                    Step.here("Then stop etcd, which has stored the old ID, and ask again", Control.STOP, Show.PROGRESS));
+                    Step.here("Then, once on each host that has stored an old ID, stop etcd and ask again", Control.STOP, Show.PROGRESS));
         }
         if (state.remedy().filter(remedy -> remedy.urgency() == Assessment.Remedy.Urgency.BEFORE_RETRY).isPresent()) {
             return Plan.of(RepairAction.FIX_MANUALLY);

@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.protocol.GateId;
+
+import io.etcdagent.protocol.Action.Show;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
@@ -47,6 +51,10 @@ final class HostRows extends Rows {
      * setting or a mount is then more likely at fault than the data.
      */
     Plan fixHostOr(Plan next) {
+        if (next.obstacle().filter(gate -> gate.is(GateId.PREFLIGHT)).isPresent()) {
+            // That gate only repeats the diagnosis.
+            return fixHost().or(Step.here("After that, to see the next step", Show.PROGRESS).optional());
+        }
         boolean mayBeElsewhere = next.action() == RepairAction.RECOVER
                 && state.data() == Data.ABSENT
                 && state.settingsInError().contains(ConfigItem.setting("data-dir"));

@@ -155,10 +155,11 @@ final class QuorumRows extends Rows {
                         Step.FIND_CAUSE.on(hosts(silent)).optional());
     }
 
-    private static Step bringBack(List<String> hosts) {
+    private Step bringBack(List<String> hosts) {
+        boolean needsAll = target.members().filter(list -> list.voters().size() == list.quorum()).isPresent();
         return Step.at(
                 Place.named(hosts),
-                "Bring back " + hosts.stream().map(NextStep::sanitizeName).collect(Collectors.joining(" or "))
+                "Bring back " + hosts.stream().map(NextStep::sanitizeName).collect(Collectors.joining(needsAll ? " and " : " or "))
                         + ", which loses nothing. If etcd runs there, repair the network");
     }
 

@@ -155,7 +155,7 @@ public final class RepairPlanner {
             }
         }
         return state.examined() && planner.host.hasRemedy(Urgency.BEFORE_RETRY) && selection.row() != Row.AGENT_REJECTED
-                ? planner.host.fixHostOr(plan)
+                ? planner.host.fixHostOr(selection.row() == Row.UNKNOWN_CAUSE ? Plan.of(RepairAction.NONE) : plan)
                 : plan;
     }
 

@@ -73,14 +73,14 @@ final class UndoPlanner {
             return false;
         }
         if (state.needsNewData() || state.uniqueWrites().level() == Level.CERTAIN) {
-            return movesData();
+            return change.movesData();
         }
         boolean untried = state.failure()
                 .filter(id -> id == DiagnosisId.STOPPED || id == DiagnosisId.CHANGED_SINCE_EXIT)
                 .isPresent();
         // After a move, the former directory has older data.
         return !untried
-                && !movesData()
+                && !change.movesData()
                 && state.failure().or(() -> cluster.localFault().map(Finding::id)).map(change::couldExplain).orElse(true)
                 && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
     }
@@ -93,7 +93,7 @@ final class UndoPlanner {
         return change.detail() == Suspicion.POSSIBLE_REPAIR
                 && change.action() != RepairAction.START
                 && !change.changedItems().stream().allMatch(this::isInError)
-                && !movesData();
+                && !change.movesData();
     }
 
     /** Returns whether etcd runs, and the plan can only point to its log. */
@@ -129,7 +129,7 @@ final class UndoPlanner {
             return false;
         }
         return change.action() == RepairAction.START
-                || movesData()
+                || change.movesData()
                 || canRestoreManifest();
     }
 
@@ -152,9 +152,7 @@ final class UndoPlanner {
                                 finding -> finding.symptom() == Symptom.CHANGED || !finding.involves(change.member()));
     }
 
-    private boolean movesData() {
-        return change.clues().items().stream().anyMatch(ConfigItem::locatesData);
-    }
+    
 
     private Plan undoOr(Plan otherwise) {
         Optional<Step> apply = applyStep();
@@ -174,7 +172,7 @@ final class UndoPlanner {
                 .filter(step -> start.isPresent() && step.condition() != null)
                 .toList();
         Plan plan = undo(start.or(() -> apply.map(Step::optional))).or(insteadOfStart);
-        if (movesData()) {
+        if (change.movesData()) {
             return plan.or(Step.manual("If the data was meant to move, move it there while etcd is stopped")
                             .optional())
                     .or(
@@ -233,7 +231,7 @@ final class UndoPlanner {
     private Plan undo(Optional<Step> apply) {
         List<ConfigItem> items = change.clues().items();
         // A move of the data can be undone by itself. Other changes beside a late one may be repairs.
-        boolean partial = movesData()
+        boolean partial = change.movesData()
                 && (!canRestoreManifest() || (change.detail() == Suspicion.POSSIBLE_REPAIR && items.size() > 1));
         String purpose = partial ? "Undo the change of the data's location" : "Undo that change" + describeUndo(items);
         NextStart.Pod pod = changedPod().orElse(null);

@@ -553,7 +553,7 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .describe("{member} exited with an error{error}.")
-                    .nextStep(evidence -> relieveHostOr(evidence, List.of(Step.here("If the log line refers to a setting, correct it", Control.SETTINGS), Step.here("Otherwise, try a newer patch version. To read the preceding lines", Control.LOG))))
+                    .nextStep(evidence -> relieveHostOr(evidence, List.of(Step.here("If the log line refers to a setting, correct it", Control.SETTINGS), Step.here("Otherwise, read the preceding log lines", Control.LOG))))
                     .thenRetry()
                     .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 

@@ -174,12 +174,15 @@ final class FailureMatcher {
         if (candidate.failure().id() == DiagnosisId.NO_QUORUM) {
             return evidence.cluster().quorumLossCause().isPresent();
         }
-        if (!candidate.proven()
-                && candidate.failure().severity() != Severity.FATAL
+        if (candidate.failure().retry()) {
+            // Its fix precedes every other step.
+            return false;
+        }
+        if (!candidate.proven() && candidate.failure().severity() != Severity.FATAL
                 && matches.stream().anyMatch(other -> other.failure().kind() == Kind.UNIT_STATE && other.rank().harm() == Harm.OUTAGE)) {
             return true;
         }
-        return candidate.local() && !candidate.failure().retry()
+        return candidate.local() 
                 && matches.subList(0, matches.indexOf(candidate)).stream()
                         .anyMatch(earlier -> earlier.failure().id() == DiagnosisId.WIPED);
     }

@@ -130,12 +130,12 @@ public final class ChangeTracker {
         return lastReading
                 .flatMap(Reading::finding)
                 .filter(change ->
-                        !inMaintenance || change.clues().items().stream().anyMatch(ConfigItem::locatesData));
+                        !inMaintenance || change.movesData());
     }
 
-    /** Returns whether the member fails, or is bound to because its start cannot complete. */
+    /** Returns whether the member fails, is bound to because its start cannot complete, or serves after a loss of writes. */
     public static boolean isUnwell(ClusterView view, UnitState unit) {
-        return view.isLocalMemberUnwell() || unit.isAwaitingFork();
+        return view.isLocalMemberUnwell() || unit.isAwaitingFork() || view.dataLoss().cluster().isPresent();
     }
 
     private Reading read(Situation situation, Optional<MemberSetup> proven, ClusterView view, UnitState unit) {

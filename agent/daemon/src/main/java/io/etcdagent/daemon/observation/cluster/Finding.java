@@ -241,6 +241,11 @@ public record Finding(
         return clues.items().stream().filter(item -> !hasSetting || !item.passesSettings()).toList();
     }
 
+    /** Returns whether this change makes etcd look for its data in another place. */
+    public boolean movesData() {
+        return clues.items().stream().anyMatch(ConfigItem::locatesData);
+    }
+
     /** Returns false if this change has nothing to do with a fault of the host, and so gives way to it. */
     public boolean couldExplain(DiagnosisId fault) {
         List<ConfigItem> items = changedItems(); return switch (fault) {

@@ -105,8 +105,10 @@ public final class HighWaterMarks {
             return new Marks(Map.of(), Map.of(member, published));
         }
 
+        /** Returns whether the member has a mark. The agent of one that has never served publishes an empty one. */
         public boolean has(MemberId member) {
-            return observed.containsKey(member) || published.containsKey(member);
+            Claim claim = published.get(member);
+            return observed.containsKey(member) || (claim != null && !claim.mark().equals(Mark.NONE));
         }
 
         /** Returns the higher mark of each member. Observations and claims are kept apart. */

@@ -87,7 +87,7 @@ final class RankedReasons {
         if (finding != null) {
             return finding.rank(view);
         }
-        List<Member> members = reason.memberIds().stream().flatMap(id -> view.find(MemberId.parse(id)).stream()).toList();
+        List<Member> members = membersOf(reason);
         Harm harm = members.stream().allMatch(view::isServing) ? Harm.IMPAIRMENT : Harm.OUTAGE;
         Harm localHarm = view.localMember().filter(view::isServing).isPresent() ? Harm.IMPAIRMENT : Harm.OUTAGE;
         return switch (WireEnum.find(ReasonKind.values(), reason.kind()).orElseThrow()) {
@@ -95,15 +95,23 @@ final class RankedReasons {
                 Rank.of(view.otherClusters().isEmpty() ? DiagnosisId.STRAY_MEMBER : DiagnosisId.TWO_CLUSTERS, Harm.OUTAGE);
             case LOST_WRITES -> Rank.of(DiagnosisId.LOST_WRITES, harm);
             case QUORUM -> Rank.of(DiagnosisId.NO_QUORUM, Harm.OUTAGE);
-            case DIAGNOSIS -> Rank.of(additional.diagnosis().orElseThrow().id(), Harm.OUTAGE);
+            case DIAGNOSIS -> {
+                // A host that is not a member cannot be why the quorum is missing.
+                boolean unlisted = reason.memberIds().isEmpty() && view.waitsForOthers();
+                yield Rank.of(additional.diagnosis().orElseThrow().id(), Harm.OUTAGE).atBest(unlisted ? Basis.INFERRED : Basis.PROVEN);
+            }
             case ALARM ->
                 view.alarms().isEmpty() || view.quorum() != Quorum.SERVING
                         ? new Rank(Harm.IMPAIRMENT, Basis.INFERRED)
                         : new Rank(Harm.OUTAGE, Basis.STATED);
-            case MEMBER, UNIT ->
-                members.stream().map(Member::id).anyMatch(view.rolledBackMembers()::containsKey)
-                        ? Rank.of(DiagnosisId.ROLLED_BACK, Harm.OUTAGE)
-                        : new Rank(members.isEmpty() ? localHarm : harm, Basis.INFERRED);
+            case MEMBER, UNIT -> {
+                if (members.stream().map(Member::id).anyMatch(view.rolledBackMembers()::containsKey)) {
+                    yield Rank.of(DiagnosisId.ROLLED_BACK, Harm.OUTAGE);
+                }
+                yield members.stream().allMatch(Member::isStarted)
+                        ? new Rank(members.isEmpty() ? localHarm : harm, Basis.INFERRED)
+                        : Rank.of(DiagnosisId.MEMBER_NOT_STARTED, harm);
+            }
             default -> new Rank(harm, Basis.INFERRED);
         };
     }
@@ -119,9 +127,9 @@ final class RankedReasons {
             Reason cause = sorted.get(0);
             evidence = ownFirst().filter(finding -> supports(finding, cause)).toList();
             evidence.stream()
-                    .filter(finding -> finding.symptom() == Symptom.REJECTS_CONNECTIONS)
+                    .filter(finding -> finding.symptom() != Symptom.REPEATED_WARNING)
                     .findFirst()
-                    .ifPresent(rejection -> reasons.add(1, describe(rejection).about(cause.memberIds())));
+                    .ifPresent(finding -> reasons.add(1, describe(finding).about(cause.memberIds())));
             if (cause.logLine() == null && !evidence.isEmpty()) {
                 reasons.set(0, cause.withLogLine(evidence.get(0).clues().logLine().orElse(null)));
             }
@@ -143,8 +151,14 @@ final class RankedReasons {
         return reasons.stream().distinct().toList();
     }
 
-    /** Returns whether a warning of etcd is about the cause: it is from the unwell member, or a peer that rejects it. */
+    /**
+     * Returns whether a warning is about the cause: it is from the unwell member, from a peer that rejects that member,
+     * or from the host for which an unstarted member may have been meant.
+     */
     private boolean supports(Finding warning, Reason cause) {
+        if (warning.symptom() == Symptom.UNLISTED) {
+            return !membersOf(cause).stream().allMatch(Member::isStarted);
+        }
         if (warning.symptom() != Symptom.REJECTS_CONNECTIONS && warning.symptom() != Symptom.REPEATED_WARNING) {
             return false;
         }
@@ -166,6 +180,10 @@ final class RankedReasons {
                         ? describe(change)
                         : Reason.problem(ReasonKind.FINDING, change.describeValues(view)).about(suspects(change)))
                 .toList();
+    }
+
+    private List<Member> membersOf(Reason reason) {
+        return reason.memberIds().stream().flatMap(id -> view.find(MemberId.parse(id)).stream()).toList();
     }
 
     private Stream<Finding> ownFirst() {

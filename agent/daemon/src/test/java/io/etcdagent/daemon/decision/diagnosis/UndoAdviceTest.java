@@ -19,6 +19,16 @@ import org.junit.jupiter.params.provider.CsvSource;
 final class UndoAdviceTest {
 
     @ParameterizedTest
+    @CsvSource({"data-dir, true", "wal-dir, true", "max-wals, false"})
+    void plan_writesLostAfterChange_offersFormerDirectoryBeforeAcceptance(String flag, boolean offered) {
+        List<NextStep> steps = EvidenceFixture.of(3).cluster(cluster -> cluster.lostWrites("Writes were lost.")).changed(ConfigItem.setting(flag)).steps();
+
+        assertEquals(offered, steps.get(0).purpose().startsWith("The former directory"), steps::toString);
+        assertEquals("etcd-agentctl accept-rollback", steps.get(steps.size() - 1).command());
+    }
+
+
+    @ParameterizedTest
     @CsvSource({
         "file:ETCD_CERT_FILE, open /var/lib/etcd/member/snap/db: permission denied, false",
         "ETCD_MAX_WALS, open /var/lib/etcd/member/snap/db: permission denied, false",

@@ -44,7 +44,7 @@ class RankedReasonsTest {
     }
 
     private static AdditionalReasons diagnosed(DiagnosisId id, boolean suspectsChange) {
-        Diagnosis diagnosis = new Diagnosis(id, Reason.problem(ReasonKind.DIAGNOSIS, "Diagnosed."));
+        Diagnosis diagnosis = new Diagnosis(id, Reason.problem(ReasonKind.DIAGNOSIS, "Diagnosed.").about(List.of(id(1).hex())));
         return new AdditionalReasons(Optional.empty(), List.of(), Optional.of(diagnosis), suspectsChange, false);
     }
 
