@@ -25,11 +25,12 @@ scenario_evidence_unrelated_change_keeps_fix() {
 scenario_evidence_unrelated_change_and_port_in_use() {
     assert await 120 on_host_quietly host3 test -s /var/lib/etcd-agent/last-good.json && assert append_setting ETCD_MAX_WALS=7 host3 &&
         assert on_host host3 sh -c 'systemctl stop etcd; systemd-run --unit squatter --socket-property ListenStream=2380 sleep 600; systemctl start --no-block etcd' &&
-        mentions host3 'Undo that change Then: etcd-agentctl start.*ss -ltnp' &&
-        assert prints_step 'next step: etcd-agentctl health' host3 health --detail || return 1
+        mentions host3 'ETCD_MAX_WALS.*Next: Stop the process.*ss -ltnp' && assert output_lacks Undo &&
+        assert append_setting ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381 host3 && assert restart_etcd_at_once host3 &&
+        mentions host3 'Undo that change Then: etcd-agentctl start.*ss -ltnp' || return 1
     # After a failed start, the agent keeps trying, and would refuse another.
     assert exits_with 1 ctl host3 start && mentions host3 'Undo that change Wait for the agent' && assert output_lacks 'etcd-agentctl start' &&
-        assert remove_setting ETCD_MAX_WALS host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
+        assert layout_debian host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
 }
 
 scenario_evidence_read_only_volume() {

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.host.systemd.UnitState;
+
 import io.etcdagent.protocol.GateId;
 
 import io.etcdagent.protocol.Action.Show;
@@ -93,6 +95,11 @@ final class HostRows extends Rows {
 
     Plan fixFirstProblem() {
         return fix(firstProblem().orElseThrow());
+    }
+
+    /** Returns whether etcd runs despite a fault in its files or settings, which may also keep the agent out. */
+    boolean runsWithFault() {
+        return gates.unit().filter(UnitState::isActive).isPresent() && hasRemedy(Urgency.BEFORE_RETRY);
     }
 
     boolean hasRemedyForUnknownQuorum() {

@@ -51,7 +51,7 @@ public final class RepairPlanner {
         CHANGED_PEER_URL(planner -> planner.peerUrlPlan.isPresent(), planner -> planner.peerUrlPlan.orElseThrow()),
         STOPPED(planner -> planner.host.couldServe(), planner -> planner.host.start()),
         BOOTSTRAP_LOOP(planner -> planner.host.mayBootstrap(), planner -> planner.host.stopRestartLoop()),
-        NO_MEMBER_LIST(planner -> planner.target.members().isEmpty(), planner -> planner.quorum.findCluster()),
+        NO_MEMBER_LIST(planner -> planner.target.members().isEmpty() && !planner.host.runsWithFault(), planner -> planner.quorum.findCluster()),
         AGENT_REJECTED(planner -> planner.host.hasRemedyForUnknownQuorum(), planner -> planner.host.fixHost()),
         NO_QUORUM(planner -> planner.target.quorum() != Quorum.SERVING, planner -> planner.quorum.restoreQuorum()),
         // From here on, the target cluster has a quorum.

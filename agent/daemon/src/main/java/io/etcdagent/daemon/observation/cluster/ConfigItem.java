@@ -115,6 +115,11 @@ public record ConfigItem(Kind kind, String variable) {
         return kind == Kind.DIRECTIVE && variable.matches("ExecStart|Environment|EnvironmentFile");
     }
 
+    /** Returns whether it can decide where etcd listens: a listen URL, or how etcd is run. */
+    boolean affectsListeners() {
+        return !isOfEtcd() || variable.startsWith("ETCD_LISTEN_");
+    }
+
     /** Returns whether it is the file of a certificate or a CA. */
     public boolean isCertificate() {
         return kind == Kind.FILE && variable.matches(".*_(?:CERT|CA)_FILE");

@@ -220,13 +220,13 @@ public record Finding(
 
     /**
      * Returns whether a finding of lower rank adds nothing to this one: it is inferred from a probe of the same member,
-     * is a connection to an address that the member does not serve, or is the same failure as seen from another host.
+     * is a connection that the member cannot accept, or is the same failure as seen from another host.
      */
     public boolean explains(Finding other, ClusterView view) {
         if (Collections.disjoint(suspects(view), other.suspects(view)) || other.is(Symptom.Category.FAULT)) {
             return false;
         }
-        if (other.rank(view).basis() == Rank.Basis.INFERRED && rank(view).basis() != Rank.Basis.INFERRED) {
+        if (symptom == Symptom.OPEN_FILES || (other.rank(view).basis() == Rank.Basis.INFERRED && rank(view).basis() != Rank.Basis.INFERRED)) {
             return true;
         }
         return other.is(Symptom.Category.CONNECTION)
@@ -249,8 +249,9 @@ public record Finding(
     /** Returns false if this change has nothing to do with a fault of the host, and so gives way to it. */
     public boolean couldExplain(DiagnosisId fault) {
         List<ConfigItem> items = changedItems(); return switch (fault) {
-            case DATA_UNREADABLE, DATABASE_LOCKED -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
-            case DISK_FULL, DISK_FAILING, PORT_IN_USE, ADDRESS_NOT_AVAILABLE, KILLED ->
+            case DATA_UNREADABLE, DATABASE_LOCKED, DISK_FULL, DISK_FAILING -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
+            case PORT_IN_USE, ADDRESS_NOT_AVAILABLE -> items.stream().anyMatch(ConfigItem::affectsListeners);
+ case KILLED ->
                 !items.stream().allMatch(ConfigItem::isReloaded);
             case OPEN_FILES -> !items.stream().allMatch(ConfigItem::isOfEtcd);
             case PROCESS_FROZEN, DISK_HUNG, PACKET_LOSS -> false;

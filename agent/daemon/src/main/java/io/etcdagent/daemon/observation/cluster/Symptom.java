@@ -25,6 +25,9 @@ public enum Symptom implements WireEnum {
             DiagnosisId.DIVERGED,
             "The members' data differs, and no majority is proven equal. {details}"),
 
+    /** It makes connections fail in many ways, because etcd also opens its TLS files for each one. */
+    OPEN_FILES(Category.IMPAIRMENT, DiagnosisId.OPEN_FILES, "etcd on {member} is out of file descriptors"),
+
     // A member's own addresses. Its only peer is itself.
     CLIENT_URL_MISMATCH(
             Category.CONNECTION,
@@ -99,7 +102,7 @@ public enum Symptom implements WireEnum {
     /** The link between two followers is lost, as their own etcd reports it. */
     DISCONNECTED(
             Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "etcd has no connection between {member} and {peers}"),
-    OPEN_FILES(Category.IMPAIRMENT, DiagnosisId.OPEN_FILES, "etcd on {member} is out of file descriptors"),
+    
     CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
     SLOW_DISK(Category.IMPAIRMENT, DiagnosisId.SLOW_DISK, "The disk of {member} is slow: a write takes {value} ms"),
     CPU_STARVED(Category.IMPAIRMENT, DiagnosisId.CPU_STARVED, "etcd on {member} waits for a CPU {value}% of the time"),

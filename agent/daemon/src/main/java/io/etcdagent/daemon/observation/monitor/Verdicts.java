@@ -51,6 +51,9 @@ import java.util.stream.Collectors;
  */
 public final class Verdicts {
 
+    /** How long a check may take while its requests to the members time out, without the agent being at fault. */
+    private static final Duration SLOW_CHECK = Duration.ofSeconds(30);
+
     private final NodeIdentity node;
     private final Duration staleAfter;
 
@@ -99,18 +102,18 @@ public final class Verdicts {
         List<Reason> clusterReasons = clusterReasons(view, additional, ranked);
         List<Reason> nodeReasons = nodeReasons(observation, additional, ranked);
         ClusterHealth cluster = clusterHealth(view, clusterReasons);
-        NodeHealth nodeHealth = nodeHealth(observation, age, withStaleness(nodeReasons, age));
+        NodeHealth nodeHealth = nodeHealth(observation, age, withStaleness(nodeReasons, view, age));
         List<Reason> all = new ArrayList<>(HealthReport.isNodeWorse(cluster, nodeHealth) ? nodeReasons : List.of());
         all.addAll(clusterReasons);
         all.addAll(nodeReasons);
         additional.diagnosis().map(Diagnosis::reason).ifPresent(all::add);
         return new HealthReport(cluster, members(view), nodeHealth, null, null)
-                .withReasons(withStaleness(ranked.withEvidence(ranked.sort(all)), age));
+                .withReasons(withStaleness(ranked.withEvidence(ranked.sort(all)), view, age));
     }
 
     /** Puts the age of a stale report first, because all of its reasons may be outdated. */
-    private List<Reason> withStaleness(List<Reason> reasons, Duration age) {
-        if (!isStale(age)) {
+    private List<Reason> withStaleness(List<Reason> reasons, ClusterView view, Duration age) {
+        if (!isStale(view, age)) {
             return reasons;
         }
         Reason stale = Reason.problem(ReasonKind.AGENT, "This report is stale: the last health check was " + age.toSeconds() + " s ago.");
@@ -127,13 +130,14 @@ public final class Verdicts {
         return new MembersView(
                 view.members().map(list -> list.clusterId().hex()).orElse(null),
                 members(view),
-                view.members().isEmpty() || view.isListUnconfirmed() || isStale(age),
+                view.members().isEmpty() || view.isListUnconfirmed() || isStale(view, age),
                 view.listAge().plus(age).toMillis(),
                 null);
     }
 
-    private boolean isStale(Duration age) {
-        return age.compareTo(staleAfter) > 0;
+    private boolean isStale(ClusterView view, Duration age) {
+        boolean allRespond = view.observations().stream().allMatch(MemberObservation::isHealthy);
+        return age.compareTo(allRespond ? staleAfter : staleAfter.plus(SLOW_CHECK)) > 0;
     }
 
     /**
@@ -466,7 +470,7 @@ public final class Verdicts {
                 toUnitView(observation.unit()),
                 observation.observedAt().toString(),
                 age.toMillis(),
-                isStale(age),
+                isStale(view, age),
                 node.agentVersion());
     }
 

@@ -35,6 +35,8 @@ final class UndoAdviceTest {
         "unit:, open /var/lib/etcd/member/snap/db: permission denied, true",
         "file:ETCD_DATA_DIR, open /var/lib/etcd/member/snap/db: permission denied, true",
         "file:ETCD_CERT_FILE, bind: address already in use, false",
+"ETCD_MAX_WALS, bind: address already in use, false",
+"ETCD_MAX_WALS, input/output error, false",
         "file:ETCD_PEER_KEY_FILE, input/output error, false",
         "ETCD_LISTEN_PEER_URLS, bind: address already in use, true",
         "file:ETCD_CERT_FILE, tls: private key does not match public key, true"

@@ -63,7 +63,7 @@ class RankedReasonsTest {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"NO_RESPONSE", "UNREACHABLE", "REFUSED"})
+    @EnumSource(names = {"NO_RESPONSE", "UNREACHABLE", "REFUSED", "CERTIFICATE_UNUSABLE"})
     void report_limitAndFailedProbes_showsOnlyTheLimit(Symptom probe) {
         for (ClusterFixture fixture : List.of(ClusterFixture.of(3), ClusterFixture.of(3).unreachable(3, Liveness.ALIVE))) {
             fixture.finding(connection(probe, 1, 3))

@@ -275,6 +275,16 @@ class VerdictsTest {
     }
 
     @Test
+    void report_membersTimeOut_allowsForSlowCheck() {
+        HealthObservation healthy = threeMembers().observation();
+        HealthObservation degraded = threeMembers().unreachable(2).observation();
+
+        assertTrue(verdicts.report(healthy, Duration.ofSeconds(40), AdditionalReasons.NONE).node().stale());
+        assertFalse(verdicts.report(degraded, Duration.ofSeconds(40), AdditionalReasons.NONE).node().stale());
+        assertTrue(verdicts.report(degraded, Duration.ofSeconds(61), AdditionalReasons.NONE).node().stale());
+    }
+
+    @Test
     void report_additionalReasons_degradeButNeverImproveVerdicts() {
         AdditionalReasons additional = new AdditionalReasons(
                 Optional.of(Reason.problem(ReasonKind.MAINTENANCE, "m2 is stopped for maintenance.")),
