@@ -190,8 +190,7 @@ public final class ConnectionProbe {
                         .toList(),
                 cluster);
         silent = targets.stream()
-                .filter(target -> !target.peerPort()
-                        && cluster.status(target.member().id()).isEmpty())
+                .filter(target -> isSilent(target, cluster))
                 .collect(Collectors.toSet());
         return cluster.toBuilder()
                 .observations(cluster.observations().stream()
@@ -201,6 +200,10 @@ public final class ConnectionProbe {
                 .withFindings(Finding.merge(targets.stream()
                         .filter(target -> target.peerPort() || !cluster.isLocal(target.member()))
                         .flatMap(target -> lastingFinding(target, now, cluster).stream())));
+    }
+
+    private static boolean isSilent(Target target, ClusterView cluster) {
+        return !target.peerPort() && cluster.status(target.member().id()).isEmpty();
     }
 
     private void watchRetransmissions() {
@@ -257,8 +260,8 @@ public final class ConnectionProbe {
                 || (result.isSuccess() && !attentiveUntil.isExpired() && !cluster.isLocal(target.member()))) {
             return true;
         }
-        boolean outdated =
-                silent.contains(target) && cluster.status(target.member().id()).isPresent();
+        // The last result says nothing about a member that has since begun or ceased to respond.
+        boolean outdated = silent.contains(target) != isSilent(target, cluster);
         return outdated
                 || now - result.nanos()
                         >= maxAge(target, result, cluster, onDemand).toNanos();
