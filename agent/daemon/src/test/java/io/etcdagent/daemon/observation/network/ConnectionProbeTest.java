@@ -1,5 +1,11 @@
 package io.etcdagent.daemon.observation.network;
 
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.etcd.net.PortState;
+import io.etcdagent.daemon.etcd.net.EtcdHttp.ProbeException;
+import io.etcdagent.daemon.observation.probe.ClusterProbe.ProbeResponse;
+import io.etcdagent.daemon.decision.diagnosis.InvocationLog.Stage;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
@@ -79,6 +85,11 @@ final class ConnectionProbeTest {
             }
 
             @Override
+            public PortState probePort(URI endpoint, Duration timeout) {
+                return PortState.UNKNOWN;
+            }
+
+            @Override
             public void close() {}
         };
         return new ConnectionProbe(
@@ -111,6 +122,17 @@ final class ConnectionProbeTest {
         timesOut = padding -> padding > 0;
 
         assertEquals(List.of(Symptom.LARGE_PACKETS_LOST), check());
+    }
+
+    @Test
+    void apply_memberCeasesToRespond_reusesNoSuccess() throws InterruptedException {
+        assertEquals(List.of(), check());
+        unansweredHandshakes = 16;
+        ClusterView silent = ClusterFixture.of(2).unreachable(2, Liveness.ALIVE).cluster();
+
+        List<Finding> findings = probe.apply(silent, Optional.empty(), /* onDemand= */ false).findings();
+
+        assertEquals(List.of(Symptom.UNREACHABLE), findings.stream().map(Finding::symptom).toList());
     }
 
     @Test
