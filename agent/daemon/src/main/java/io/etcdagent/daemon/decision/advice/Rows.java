@@ -69,7 +69,7 @@ abstract class Rows {
                 .filter(other ->
                         other.symptom() == Symptom.CHANGED && other.isReported() && symptom.involves(other.member()))
                 .filter(other -> target.localChange().isEmpty() && symptom.action() == RepairAction.NONE)
-                .filter(other -> other.couldExplain(symptom.id())).findFirst().orElse(symptom);
+                .filter(other -> other.couldExplain(symptom)).findFirst().orElse(symptom);
         boolean elsewhere = finding.symptom() == Symptom.DOWN
                 || finding.symptom() == Symptom.CHANGED
                 || finding.symptom() == Symptom.DIVERGED;

@@ -81,10 +81,20 @@ final class UndoPlanner {
         // After a move, the former directory has older data.
         return !untried
                 && !change.movesData()
-                && state.failure().or(() -> cluster.localFault().map(Finding::id)).map(change::couldExplain).orElse(true)
+                && couldExplainCause()
                 && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
     }
 
+
+    private boolean couldExplainCause() {
+        if (state.failure().isPresent()) {
+            return change.couldExplain(state.failure().get());
+        }
+        return cluster.findings().stream()
+                .filter(finding -> !finding.isWarning(cluster) && finding.involves(change.member()))
+                .limit(1)
+                .allMatch(change::couldExplain);
+    }
 
     /**
      * Returns whether the change followed the failure, and neither etcd's error nor the state of the data points to it.

@@ -115,9 +115,9 @@ public record ConfigItem(Kind kind, String variable) {
         return kind == Kind.DIRECTIVE && variable.matches("ExecStart|Environment|EnvironmentFile");
     }
 
-    /** Returns whether it can decide where etcd listens: a listen URL, or how etcd is run. */
-    boolean affectsListeners() {
-        return !isOfEtcd() || variable.startsWith("ETCD_LISTEN_");
+    /** Returns whether it can decide where etcd listens or is contacted: its URLs, or how etcd is run. */
+    boolean affectsAddresses() {
+        return !isOfEtcd() || variable.endsWith("_URLS");
     }
 
     /** Returns whether it is the file of a certificate or a CA. */

@@ -246,11 +246,18 @@ public record Finding(
         return clues.items().stream().anyMatch(ConfigItem::locatesData);
     }
 
+    /** Like {@link #couldExplain(DiagnosisId)}. No certificate or tuning keeps TCP from connecting. */
+    public boolean couldExplain(Finding fault) {
+        return fault.symptom == Symptom.UNREACHABLE
+                ? changedItems().stream().anyMatch(ConfigItem::affectsAddresses)
+                : couldExplain(fault.id());
+    }
+
     /** Returns false if this change has nothing to do with a fault of the host, and so gives way to it. */
     public boolean couldExplain(DiagnosisId fault) {
         List<ConfigItem> items = changedItems(); return switch (fault) {
             case DATA_UNREADABLE, DATABASE_LOCKED, DISK_FULL, DISK_FAILING -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
-            case PORT_IN_USE, ADDRESS_NOT_AVAILABLE -> items.stream().anyMatch(ConfigItem::affectsListeners);
+            case PORT_IN_USE, ADDRESS_NOT_AVAILABLE -> items.stream().anyMatch(ConfigItem::affectsAddresses);
  case KILLED ->
                 !items.stream().allMatch(ConfigItem::isReloaded);
             case OPEN_FILES -> !items.stream().allMatch(ConfigItem::isOfEtcd);

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import java.nio.file.Path;
@@ -17,6 +18,15 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 final class UndoAdviceTest {
+
+    @ParameterizedTest
+    @CsvSource({"file:ETCD_CERT_FILE, UNREACHABLE, false", "ETCD_MAX_WALS, UNREACHABLE, false", "unit:, UNREACHABLE, true", "unit:, PACKET_LOSS, false", "file:ETCD_CERT_FILE, CERTIFICATE_REJECTED, true"})
+    void plan_connectionsFail_undoesOnlyRelatedChange(String item, Symptom symptom, boolean undone) {
+        List<NextStep> steps = EvidenceFixture.of(3).cluster(cluster -> cluster.peerFails(symptom, 2, 3)).changed(ConfigItem.parse(item)).steps();
+
+        assertEquals(undone, steps.get(0).purpose().startsWith("Undo"), steps::toString);
+    }
+
 
     @ParameterizedTest
     @CsvSource({"data-dir, true", "wal-dir, true", "max-wals, false"})

@@ -2,9 +2,6 @@ package io.etcdagent.daemon.observation.network;
 
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.etcd.net.PortState;
-import io.etcdagent.daemon.etcd.net.EtcdHttp.ProbeException;
-import io.etcdagent.daemon.observation.probe.ClusterProbe.ProbeResponse;
-import io.etcdagent.daemon.decision.diagnosis.InvocationLog.Stage;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
