@@ -198,13 +198,15 @@ scenario_incident_no_file_descriptors() {
 scenario_incident_connection_leak() {
     local name
     assert make_leader host1 && assert add_drop_in host3 etcd.service '[Service]' LimitNOFILE=512 &&
-        assert exits_with 0 ctl host3 restart --settle 0 && start_fault hold_connections host3 400 || return 1
-    for name in host1 host3; do
+        assert exits_with 0 ctl host3 restart --settle 0 &&
+        assert await 120 on_host_quietly host3 grep -q scenario.conf /var/lib/etcd-agent/last-good.json &&
+        start_fault hold_connections host3 400 || return 1
+    for name in host3 host1; do
         names_cause "$name" 'degraded: etcd on host3 is out of file descriptors' && assert output_lacks firewall || return 1
     done
-    assert exits_with 1 ctl host3 diagnose && assert output_contains 'PROBLEM open-files' &&
-        run_printed_step host1 && assert grep -qE '4[0-9]{2} .*10\.77\.0\.1\b' <<<"$output" && stop_fault && ends_incident &&
-        assert remove_drop_ins host3 etcd.service && assert exits_with 0 ctl host3 restart --settle 0
+    run_printed_step host1 && assert grep -qE '4[0-9]{2} .*10\.77\.0\.1\b' <<<"$output" &&
+        assert exits_with 1 ctl host3 diagnose && assert output_contains 'PROBLEM open-files' && stop_fault && assert await_idle_cluster &&
+        assert remove_drop_ins host3 etcd.service && assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
 }
 
 # etcd-io/etcd#13044, #8268. The connections of host3 leave from an address that its certificate lacks.

@@ -183,15 +183,10 @@ final class UndoPlanner {
                 .toList();
         Plan plan = undo(start.or(() -> apply.map(Step::optional))).or(insteadOfStart);
         if (change.movesData()) {
-            return plan.or(Step.manual("If the data was meant to move, move it there while etcd is stopped")
-                            .optional())
-                    .or(
-                            otherwise.action() == RepairAction.RECOVER
-                                    ? List.of(Steps.RECOVER
-                                            .asDryRun()
-                                            .withPurpose("To copy it from the other members instead")
-                                            .optional())
-                                    : lastResort(otherwise));
+            String move = "If the data was meant to move, move it there while etcd is stopped";
+            return otherwise.action() == RepairAction.RECOVER
+                    ? plan.or(Steps.RECOVER.asDryRun().withPurpose(move + ", or copy it from the other members").optional())
+                    : plan.or(Step.manual(move).optional()).or(lastResort(otherwise));
         }
         return plan.or(alternativeFix(otherwise)).or(lastResort(otherwise));
     }

@@ -130,7 +130,7 @@ final class RankedReasons {
                     .filter(finding -> finding.symptom() != Symptom.REPEATED_WARNING)
                     .findFirst()
                     .ifPresent(finding -> reasons.add(1, describe(finding).about(cause.memberIds())));
-            if (cause.logLine() == null && !evidence.isEmpty()) {
+            if (sorted.stream().allMatch(reason -> reason.logLine() == null) && !evidence.isEmpty()) {
                 reasons.set(0, cause.withLogLine(evidence.get(0).clues().logLine().orElse(null)));
             }
             reasons.addAll(additional.suspectsChange() && rank(cause).yieldsToChange() ? 0 : 1, describeChanges());
