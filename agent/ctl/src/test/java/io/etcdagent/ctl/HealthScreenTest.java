@@ -1,31 +1,31 @@
 package io.etcdagent.ctl;
 
 import static io.etcdagent.protocol.client.FakeAgent.json;
-import org.junit.jupiter.params.provider.Arguments;
-import java.util.ArrayList;
-import io.etcdagent.protocol.HealthReport.CheckState;
-import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.HealthReport.ClusterHealth;
-import io.etcdagent.protocol.FailureTolerance;
-import io.etcdagent.protocol.HealthReport;
-import java.io.IOException;
-import java.util.List;
-import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
-import org.junit.jupiter.params.provider.MethodSource;
-import io.etcdagent.protocol.NextStep;
-import org.junit.jupiter.params.ParameterizedTest;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
-import io.etcdagent.protocol.client.FakeAgent.Script;
-import java.util.stream.Stream;
-import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.provider.ValueSource;
-import io.etcdagent.protocol.Verdict;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.FailureTolerance;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.FakeAgent.Script;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests what the summary of {@code health} shows when there is more than fits a terminal. */
 final class HealthScreenTest extends CtlFixture {
@@ -33,14 +33,16 @@ final class HealthScreenTest extends CtlFixture {
     private static final Reason DOWN = Reason.problem(ReasonKind.DIAGNOSIS, "e3 is down.")
             .about(List.of("3"))
             .withLogLine("read-only file system");
-    private static final NextStep IONICE = NextStep.forCaller("Raise its priority", "ionice -c2 -n0 -p $(pgrep -x etcd)");
+    private static final NextStep IONICE =
+            NextStep.forCaller("Raise its priority", "ionice -c2 -n0 -p $(pgrep -x etcd)");
 
     private static Script report(List<Reason> reasons, List<CheckView> checks, List<NextStep> steps) {
         boolean healthy = reasons.stream().noneMatch(reason -> reason.impact() == Reason.Impact.PROBLEM);
         ClusterHealth cluster = new ClusterHealth(
                 "c", healthy ? Verdict.HEALTHY : Verdict.DEGRADED, List.of(), new FailureTolerance(1, 3, 3));
         List<MemberHealth> members = Stream.of("1", "2", "3")
-                .map(id -> new MemberHealth(id, "e" + id, null, MemberVerdict.HEALTHY, false, false, 1, 1, 0, 0, "", null))
+                .map(id ->
+                        new MemberHealth(id, "e" + id, null, MemberVerdict.HEALTHY, false, false, 1, 1, 0, 0, "", null))
                 .toList();
         return json(new HealthReport(cluster, members, ResponseFixtures.HEALTHY_NODE, null, null, checks, steps)
                 .withReasons(reasons));
@@ -57,7 +59,9 @@ final class HealthScreenTest extends CtlFixture {
     @Test
     void health_incident_countsUnrelatedWarningsAndMinorSteps() throws IOException {
         startAgent(report(
-                List.of(DOWN, Reason.warning(ReasonKind.FINDING, "e3 has exited.").about(List.of("3"))),
+                List.of(
+                        DOWN,
+                        Reason.warning(ReasonKind.FINDING, "e3 has exited.").about(List.of("3"))),
                 List.of(warning("fsync-latency", "Slow.")),
                 List.of(
                         NextStep.manual("Undo that change"),
@@ -95,16 +99,19 @@ final class HealthScreenTest extends CtlFixture {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {
-        "setfacl -m u:etcd:x /etc/ssl/etcd",
-        "chgrp etcd /etc/ssl/etcd/ssl/member-1-key.pem && chmod g+r /etc/ssl/etcd/ssl/member-1-key.pem",
-        "/usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
-    })
+    @ValueSource(
+            strings = {
+                "setfacl -m u:etcd:x /etc/ssl/etcd",
+                "chgrp etcd /etc/ssl/etcd/ssl/member-1-key.pem && chmod g+r /etc/ssl/etcd/ssl/member-1-key.pem",
+                "/usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
+            })
     void health_textEndsWithCommandOrLink_doesNotBreakIt(String end) throws IOException {
         String text = "Cannot read a file: permission denied. Use: " + end;
         startAgent(report(List.of(Reason.problem(ReasonKind.AGENT, text)), List.of(), List.of(NextStep.manual(text))));
 
-        assertEquals(2, ctl("health").out().lines().filter(line -> line.endsWith(end)).count());
+        assertEquals(
+                2,
+                ctl("health").out().lines().filter(line -> line.endsWith(end)).count());
     }
 
     @ParameterizedTest
@@ -114,7 +121,8 @@ final class HealthScreenTest extends CtlFixture {
         List<CheckView> checks = new ArrayList<>();
         List<NextStep> plan = new ArrayList<>();
         for (int i = 0; i < problems; i++) {
-            reasons.add(Reason.problem(ReasonKind.FINDING, "<problem> " + filler).withLogLine("<quote> " + filler));
+            reasons.add(
+                    Reason.problem(ReasonKind.FINDING, "<problem> " + filler).withLogLine("<quote> " + filler));
         }
         for (int i = 0; i < warnings; i++) {
             reasons.add(Reason.warning(ReasonKind.AGENT, "<warning> " + filler));
@@ -129,8 +137,14 @@ final class HealthScreenTest extends CtlFixture {
         String out = ctl("health").out();
         String detail = ctl("health", "--detail").out();
 
-        assertTrue(out.lines().mapToInt(line -> Math.max(1, (line.length() + 79) / 80)).sum() < 24, out);
-        assertTrue(out.lines().allMatch(line -> line.length() <= 80 || line.strip().equals(command)), out);
+        assertTrue(
+                out.lines()
+                                .mapToInt(line -> Math.max(1, (line.length() + 79) / 80))
+                                .sum()
+                        < 24,
+                out);
+        assertTrue(
+                out.lines().allMatch(line -> line.length() <= 80 || line.strip().equals(command)), out);
         assertTrue(problems == 0 || (out.contains("degraded: <problem>") && out.contains("<quote>")), out);
         assertTrue(steps == 5 || out.contains("\ne3 "), out);
         assertEquals(steps > 5 ? 0 : steps, count(out, command), out);

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.operation.member.EtcdctlFactory;
-
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
@@ -92,6 +90,7 @@ import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.EtcdctlFactory;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;

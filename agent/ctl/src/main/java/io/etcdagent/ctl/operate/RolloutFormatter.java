@@ -303,7 +303,7 @@ public final class RolloutFormatter {
             table.addRow(
                     formatSymbol(member.state()),
                     formatShortName(rollout, member),
- color(member.state()).apply(status),
+                    color(member.state()).apply(status),
                     formatElapsed(member, now),
                     (detail + formatPointOfNoReturn(rollout, member)).strip());
         }
@@ -452,7 +452,8 @@ public final class RolloutFormatter {
     private static String formatShortName(RolloutView rollout, RolloutMemberView member) {
         boolean ambiguous = member.name().isEmpty()
                 || rollout.members().stream()
-                        .anyMatch(other -> other.name().equals(member.name()) && !other.id().equals(member.id()));
+                        .anyMatch(other -> other.name().equals(member.name())
+                                && !other.id().equals(member.id()));
         return ambiguous ? formatMemberName(member) : NextStep.sanitizeName(member.name());
     }
 

@@ -74,8 +74,12 @@ public final class HealthCommands {
                 ctl.terminal().print(formatClassic(report));
             } else {
                 HealthScreen screen = new HealthScreen(report, ctl.columns());
-                ctl.print(report, view -> detail ? screen.formatDetail() : screen.formatSummary(
-                        ctl.steps(hosts.get(0)).command(hosts, "health --detail"), hosts.size() > 1));
+                ctl.print(
+                        report,
+                        view -> detail
+                                ? screen.formatDetail()
+                                : screen.formatSummary(
+                                        ctl.steps(hosts.get(0)).command(hosts, "health --detail"), hosts.size() > 1));
             }
         }
 

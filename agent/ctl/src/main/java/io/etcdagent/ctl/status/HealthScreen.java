@@ -1,20 +1,14 @@
 package io.etcdagent.ctl.status;
 
-import java.util.Collections;
-import java.util.Comparator;
-import java.util.HashSet;
-import io.etcdagent.ctl.core.RemoteSteps;
-import java.util.Set;
-import java.util.stream.Stream;
-
-import io.etcdagent.ctl.status.RowBudget.Section;
 import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.OperationRunner;
+import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.operate.LockCommands;
 import io.etcdagent.ctl.operate.RolloutFormatter;
+import io.etcdagent.ctl.status.RowBudget.Section;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
@@ -36,8 +30,13 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Lays out a health report: the cause, its evidence, the members, and the next step. The agent decides what is said,
@@ -86,7 +85,8 @@ final class HealthScreen {
         int reserved = Paragraph.countRows(formatOmissions(99, 99, true, detailCommand), columns);
         RowBudget budget = new RowBudget(merged ? Integer.MAX_VALUE : rows - reserved, columns);
 
-        List<Section> causes = formatCauses(problems).stream().map(budget::section).toList();
+        List<Section> causes =
+                formatCauses(problems).stream().map(budget::section).toList();
         List<Section> leading = causes.stream().limit(LEADING_PARAGRAPHS).toList();
         leading.forEach(section -> section.showMore(MIN_PARAGRAPH_ROWS));
         List<NextStep> steps = merged ? report.next() : selectSteps(report.next());
@@ -117,8 +117,8 @@ final class HealthScreen {
         long hiddenWarnings = reasons(Impact.WARNING).count() + warningChecks.size();
         for (Warning warning : Stream.concat(findings.stream(), checks.stream()).toList()) {
             if (!warning.text().showWhole() && problems.isEmpty()) {
- warning.text().showMore(MIN_PARAGRAPH_ROWS);
- }
+                warning.text().showMore(MIN_PARAGRAPH_ROWS);
+            }
             hiddenWarnings -= warning.text().isHidden() ? 0 : 1;
         }
 
@@ -137,7 +137,8 @@ final class HealthScreen {
     /** Returns everything, including consequences, Raft positions, endpoints and the checks that pass. */
     List<String> formatDetail() {
         List<String> lines = new ArrayList<>();
-        formatCauses(Stream.concat(problems.stream(), reasons(Impact.CONSEQUENCE)).toList())
+        formatCauses(Stream.concat(problems.stream(), reasons(Impact.CONSEQUENCE))
+                        .toList())
                 .forEach(lines::addAll);
         if (isAboutNode()) {
             lines.add("Cluster is " + format(report.cluster().verdict()));
@@ -171,7 +172,8 @@ final class HealthScreen {
             }
         }
         List<NextStep> selected = Stream.concat(
-                        plan.stream().limit(leading), plan.stream().skip(leading).filter(step -> !isMinor(step)))
+                        plan.stream().limit(leading),
+                        plan.stream().skip(leading).filter(step -> !isMinor(step)))
                 .toList();
         return plan.size() - selected.size() > 1 ? selected : plan;
     }
@@ -238,8 +240,9 @@ final class HealthScreen {
         if (problems.isEmpty() || warning.is(ReasonKind.AGENT)) {
             return true;
         }
-        List<String> quoted =
-                problems.stream().flatMap(problem -> Stream.ofNullable(problem.logLine())).toList();
+        List<String> quoted = problems.stream()
+                .flatMap(problem -> Stream.ofNullable(problem.logLine()))
+                .toList();
         return problems.stream().anyMatch(problem -> !Collections.disjoint(problem.memberIds(), warning.memberIds()))
                 && (warning.logLine() == null ? quoted.isEmpty() : !quoted.contains(warning.logLine()));
     }
@@ -250,7 +253,8 @@ final class HealthScreen {
 
     private boolean isAboutNode() {
         return report.node().stale()
-                || (report.cluster().verdict() == Verdict.HEALTHY && report.node().verdict() != Verdict.HEALTHY);
+                || (report.cluster().verdict() == Verdict.HEALTHY
+                        && report.node().verdict() != Verdict.HEALTHY);
     }
 
     /** Returns a paragraph for each cause and each quotation. The first one begins with the verdict. */
@@ -270,9 +274,7 @@ final class HealthScreen {
     }
 
     private List<String> formatLogLine(Reason reason) {
-        return reason.logLine() == null
-                ? List.of()
-                : Paragraph.wrap("  Log: " + reason.logLine(), "      ", columns);
+        return reason.logLine() == null ? List.of() : Paragraph.wrap("  Log: " + reason.logLine(), "      ", columns);
     }
 
     private List<String> formatWarning(Reason warning) {
@@ -303,7 +305,8 @@ final class HealthScreen {
         List<String> lines = new ArrayList<>();
         OperationView operation = report.operation();
         if (operation != null) {
-            lines.add(OperationRunner.formatTitle(operation) + ": " + operation.state().wireName());
+            lines.add(OperationRunner.formatTitle(operation) + ": "
+                    + operation.state().wireName());
             lines.add("  Phase " + operation.phase().wireName() + prefixed(": ", operation.message()));
         }
         DisruptionView disruption = report.disruption();
@@ -323,8 +326,12 @@ final class HealthScreen {
         if (tolerance == null) {
             return List.of();
         }
-        long shownAsHealthy = report.members().stream().filter(member -> member.verdict() == MemberVerdict.HEALTHY).count();
-boolean contradicts = shownAsHealthy < tolerance.healthyVoters() || report.members().stream().anyMatch(this::isImpaired); return wrap("", contradicts ? tolerance.summarize() + "." : tolerance.describe());
+        long shownAsHealthy = report.members().stream()
+                .filter(member -> member.verdict() == MemberVerdict.HEALTHY)
+                .count();
+        boolean contradicts = shownAsHealthy < tolerance.healthyVoters()
+                || report.members().stream().anyMatch(this::isImpaired);
+        return wrap("", contradicts ? tolerance.summarize() + "." : tolerance.describe());
     }
 
     private List<String> formatShortTable() {
@@ -370,8 +377,8 @@ boolean contradicts = shownAsHealthy < tolerance.healthyVoters() || report.membe
     }
 
     private List<String> formatCheck(CheckView check) {
-        String label = color(check.state()).apply("%-10s".formatted(check.state().wireName()))
-                + Color.BOLD.apply(check.id());
+        String label =
+                color(check.state()).apply("%-10s".formatted(check.state().wireName())) + Color.BOLD.apply(check.id());
         List<String> lines = new ArrayList<>(wrap(label + ": ", check.message()));
         lines.addAll(formatSteps(check.steps()));
         Double threshold = check.threshold();

@@ -1,8 +1,8 @@
 package io.etcdagent.ctl.status;
 
+import io.etcdagent.ctl.terminal.Paragraph;
 import java.util.ArrayList;
 import java.util.List;
-import io.etcdagent.ctl.terminal.Paragraph;
 
 /** Shares the rows of a screen among sections. Rows go to whichever asks first, regardless of its place on the screen. */
 final class RowBudget {

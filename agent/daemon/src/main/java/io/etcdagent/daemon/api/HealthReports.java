@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.observation.cluster.Symptom;
-
-import io.etcdagent.daemon.observation.monitor.Verdicts.Diagnosis;
 import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
@@ -14,8 +11,10 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
+import io.etcdagent.daemon.observation.monitor.Verdicts.Diagnosis;
 import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.engine.Operations;
@@ -86,7 +85,8 @@ public record HealthReports(
                 .filter(check -> check.state() == CheckState.CRITICAL)
                 .toList();
         // A diagnosis includes what the preflight has found.
-critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check.message()).consequenceIf(diagnosis.isPresent() && check.id().equals(CheckView.PREFLIGHT))));
+        critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check.message())
+                .consequenceIf(diagnosis.isPresent() && check.id().equals(CheckView.PREFLIGHT))));
         HealthReport report = cluster.health()
                 .report(
                         observation,
@@ -97,7 +97,9 @@ critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check
                                                         .map(stored -> stored.disruption()
                                                                 .memberId())
                                                         .toList())),
-                                nodeReasons, diagnosis, suspectsChange(observation, diagnosed),
+                                nodeReasons,
+                                diagnosis,
+                                suspectsChange(observation, diagnosed),
                                 rollout != null
                                         && rollout.kind() == RolloutKind.UPGRADE
                                         && rollout.state() == RolloutState.RUNNING));
@@ -150,11 +152,13 @@ critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check
         Assessment assessment = diagnosed.assessment();
         return diagnosed
                 .localCause()
-                .map(cause -> new Diagnosis(cause, Reason.problem(ReasonKind.DIAGNOSIS, assessment.cause())
-                        .about(assessment.member().stream()
-                                .map(member -> member.id().hex())
-                                .toList())
-                        .withLogLine(assessment.logLine().orElse(null))));
+                .map(cause -> new Diagnosis(
+                        cause,
+                        Reason.problem(ReasonKind.DIAGNOSIS, assessment.cause())
+                                .about(assessment.member().stream()
+                                        .map(member -> member.id().hex())
+                                        .toList())
+                                .withLogLine(assessment.logLine().orElse(null))));
     }
 
     private List<MemberFinding> findings(ClusterView view) {
@@ -202,7 +206,9 @@ critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check
 
     private List<NextStep> plan(
             HealthObservation observation, HealthReport report, Optional<Recommendation> diagnosed) {
-        return diagnosed.isEmpty() && report.verdict() == Verdict.HEALTHY ? List.of() : recommend(observation, diagnosed).nextSteps();
+        return diagnosed.isEmpty() && report.verdict() == Verdict.HEALTHY
+                ? List.of()
+                : recommend(observation, diagnosed).nextSteps();
     }
 
     private boolean suspectsChange(HealthObservation observation, Optional<Recommendation> diagnosed) {
@@ -237,7 +243,8 @@ critical.forEach(check -> nodeReasons.add(Reason.problem(ReasonKind.CHECK, check
             return List.of(NextStep.here("To see the rollout", Show.ROLLOUT));
         }
         return findings.stream()
-                .filter(finding -> report.verdict() == Verdict.HEALTHY && !finding.next().isEmpty())
+                .filter(finding ->
+                        report.verdict() == Verdict.HEALTHY && !finding.next().isEmpty())
                 .findFirst()
                 .map(MemberFinding::next)
                 .orElse(List.of());

@@ -252,7 +252,8 @@ public final class MemberLifecycle {
                     .withDetails(priorFailures);
             result = OperationResult.of(OperationState.FAILED, notice).withGates(failedGates);
         } else if (priorFailures.isEmpty()) {
-            result = OperationResult.of(OperationState.SUCCEEDED, run.node().memberName() + " was " + action + " and is healthy.");
+            result = OperationResult.of(
+                    OperationState.SUCCEEDED, run.node().memberName() + " was " + action + " and is healthy.");
         } else {
             Notice notice =
                     Notice.of(run.request().kind().displayName() + " failed, but " + label + " is healthy again.");

@@ -290,7 +290,8 @@ public final class ClusterFixture {
 
     /** Makes the member an initial one that has never published its client URLs. */
     public ClusterFixture neverJoined(int number) {
-        return add(new Member(id(number), "m" + number, List.of(peerUrl(number)), List.of(), false)).unreachable(number);
+        return add(new Member(id(number), "m" + number, List.of(peerUrl(number)), List.of(), false))
+                .unreachable(number);
     }
 
     /** Makes all members wait for their first election. */

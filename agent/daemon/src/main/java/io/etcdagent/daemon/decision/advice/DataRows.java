@@ -1,13 +1,12 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.observation.cluster.Finding;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Place;
@@ -81,7 +80,9 @@ final class DataRows extends Rows {
             // A manual restore also uses a new directory, so only the operator knows which data is wanted.
             return Plan.of(
                     RepairAction.CHOOSE_CLUSTER,
-                    Step.manual("The former directory may have those writes. To go back to it, and lose any later ones, stop etcd on all hosts, undo the change, and start them").optional(),
+                    Step.manual(
+                                    "The former directory may have those writes. To go back to it, and lose any later ones, stop etcd on all hosts, undo the change, and start them")
+                            .optional(),
                     accept.withPurpose("Once the cluster has the data that you want"));
         }
         if (canKeepUniqueWrites()) {

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.observation.cluster.Symptom;
-
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -14,6 +12,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Rejection;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
@@ -190,7 +189,10 @@ public final class FindingSteps {
             case ELECTIONS ->
                 List.of(Step.manual("Check the network, and that election-timeout is ten round trips or more"));
             case MEMORY -> List.of(there("Raise the limit or reduce the load. To see the limit", Control.MEMORY_LIMIT));
-            case OPEN_FILES -> Thresholds.freeFileDescriptors(cluster.find(finding.member()), supervisor).stream().map(this::there).toList();
+            case OPEN_FILES ->
+                Thresholds.freeFileDescriptors(cluster.find(finding.member()), supervisor).stream()
+                        .map(this::there)
+                        .toList();
             case DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
                 finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
         };
@@ -222,7 +224,8 @@ public final class FindingSteps {
      * CA has changed can reach no member, and so cannot publish that.
      */
     private List<Step> restoreCa() {
-        Step restore = Step.manual("Correct that setting, or restore the previous CA, certificates and keys. " + Thresholds.CA_ROTATION_GUIDE);
+        Step restore = Step.manual("Correct that setting, or restore the previous CA, certificates and keys. "
+                + Thresholds.CA_ROTATION_GUIDE);
         return finding.isReported()
                         || cluster.localId().filter(finding.peers()::contains).isPresent()
                         || finding.peers().size() > 1

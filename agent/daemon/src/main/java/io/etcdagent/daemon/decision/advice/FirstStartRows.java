@@ -1,35 +1,32 @@
 package io.etcdagent.daemon.decision.advice;
 
-import java.util.ArrayList;
 import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.observation.cluster.ConfigItem;
-import io.etcdagent.daemon.decision.assessment.FirstStart;
-import io.etcdagent.daemon.decision.gates.GatePreview;
-import java.time.Instant;
-import io.etcdagent.daemon.spelling.KubeadmSpelling;
-import java.util.List;
-import io.etcdagent.daemon.etcd.settings.LocalMember;
-import java.nio.file.Path;
-import io.etcdagent.protocol.RepairAction;
-import io.etcdagent.daemon.spelling.Runbook;
-import io.etcdagent.protocol.ShellWords;
-import java.util.stream.Stream;
-import io.etcdagent.daemon.host.systemd.UnitState;
-
-import io.etcdagent.protocol.Action.Control;
-import io.etcdagent.protocol.Step;
-import io.etcdagent.protocol.Action;
-import io.etcdagent.protocol.Action.Show;
-import io.etcdagent.protocol.Action.Shell;
-
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.FirstStart;
+import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.Step;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
 
 /** Plans for a member that has never served. The fix for a diagnosed fault precedes these steps. */
 final class FirstStartRows extends Rows {
 
-    private static final Step IF_NOT_NEW =
-            Step.manual("If it has run before or was restored, keep etcd stopped, and see " + Runbook.FIRST_START).optional();
+    private static final Step IF_NOT_NEW = Step.manual(
+                    "If it has run before or was restored, keep etcd stopped, and see " + Runbook.FIRST_START)
+            .optional();
 
     FirstStartRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -43,13 +40,20 @@ final class FirstStartRows extends Rows {
             // A running member could still find a quorum, so its data is judged again once it has stopped.
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
-                    Step.here("Then, once on each host that has stored an old ID, stop etcd and ask again", Control.STOP, Show.PROGRESS));
+                    Step.here(
+                            "Then, once on each host that has stored an old ID, stop etcd and ask again",
+                            Control.STOP,
+                            Show.PROGRESS));
         }
-        if (state.remedy().filter(remedy -> remedy.urgency() == Assessment.Remedy.Urgency.BEFORE_RETRY).isPresent()) {
+        if (state.remedy()
+                .filter(remedy -> remedy.urgency() == Assessment.Remedy.Urgency.BEFORE_RETRY)
+                .isPresent()) {
             return Plan.of(RepairAction.FIX_MANUALLY);
         }
         Step check = Step.here("Check that the peers run, and their URLs, ports and certificates", Control.SETTINGS);
-        return state.firstStart() == FirstStart.CONFIRMED ? Plan.of(RepairAction.FIX_MANUALLY, check) : ifClusterIsNew(check);
+        return state.firstStart() == FirstStart.CONFIRMED
+                ? Plan.of(RepairAction.FIX_MANUALLY, check)
+                : ifClusterIsNew(check);
     }
 
     /**
@@ -58,10 +62,16 @@ final class FirstStartRows extends Rows {
      */
     private Plan start() {
         boolean confirmed = state.firstStart() == FirstStart.CONFIRMED;
-        if (confirmed && state.host().config().filter(config -> config.initialPeers().isEmpty()).isPresent()) {
+        if (confirmed
+                && state.host()
+                        .config()
+                        .filter(config -> config.initialPeers().isEmpty())
+                        .isPresent()) {
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
-                    Step.here("List all members in ETCD_INITIAL_CLUSTER, or etcd creates a second cluster", Control.SETTINGS));
+                    Step.here(
+                            "List all members in ETCD_INITIAL_CLUSTER, or etcd creates a second cluster",
+                            Control.SETTINGS));
         }
         if (confirmed && state.data() == Data.USABLE) {
             return Plan.of(RepairAction.START, startUnit("To start etcd"));
@@ -74,7 +84,10 @@ final class FirstStartRows extends Rows {
      * have been restored from a snapshot, whose keys they would never send to a member that bootstraps.
      */
     private static Plan ifClusterIsNew(Step step) {
-        return Plan.of(RepairAction.FIX_MANUALLY, step.afterClause("Only if the cluster is new").optional(), IF_NOT_NEW);
+        return Plan.of(
+                RepairAction.FIX_MANUALLY,
+                step.afterClause("Only if the cluster is new").optional(),
+                IF_NOT_NEW);
     }
 
     /** Returns the step that renames the data and starts etcd. It fails on another host, and once etcd has run again. */
@@ -90,6 +103,7 @@ final class FirstStartRows extends Rows {
                 .map(path -> new Shell("mv -T " + ShellWords.quote(path) + " " + ShellWords.quote(path + suffix)))
                 .forEach(actions::add);
         actions.add(Control.START);
-        return startUnit("Move aside the data, which holds no write, and start etcd").withActions(actions);
+        return startUnit("Move aside the data, which holds no write, and start etcd")
+                .withActions(actions);
     }
 }

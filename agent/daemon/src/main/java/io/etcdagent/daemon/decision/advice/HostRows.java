@@ -1,11 +1,5 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.host.systemd.UnitState;
-
-import io.etcdagent.protocol.GateId;
-
-import io.etcdagent.protocol.Action.Show;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
@@ -15,6 +9,7 @@ import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Finding;
@@ -22,6 +17,8 @@ import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.util.List;
@@ -55,7 +52,9 @@ final class HostRows extends Rows {
     Plan fixHostOr(Plan next) {
         if (next.obstacle().filter(gate -> gate.is(GateId.PREFLIGHT)).isPresent()) {
             // That gate only repeats the diagnosis.
-            return fixHost().or(Step.here("After that, to see the next step", Show.PROGRESS).optional());
+            return fixHost()
+                    .or(Step.here("After that, to see the next step", Show.PROGRESS)
+                            .optional());
         }
         boolean mayBeElsewhere = next.action() == RepairAction.RECOVER
                 && state.data() == Data.ABSENT
@@ -86,7 +85,9 @@ final class HostRows extends Rows {
     Plan fixLocalFault() {
         // Another agent may have better evidence than this one's failed probe.
         Finding fault = state.cluster().localFault().orElseThrow();
-        return fix(firstProblem().filter(first -> first.rank(target).compareTo(fault.rank(target)) < 0 && first.explains(fault, target)).orElse(fault));
+        return fix(firstProblem()
+                .filter(first -> first.rank(target).compareTo(fault.rank(target)) < 0 && first.explains(fault, target))
+                .orElse(fault));
     }
 
     Plan fixSlowLeader() {

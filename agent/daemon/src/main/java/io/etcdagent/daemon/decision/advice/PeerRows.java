@@ -92,8 +92,7 @@ final class PeerRows extends Rows {
                 .map(fix -> unexplained.isEmpty()
                         ? fix
                         : fix.or(Step.FIND_CAUSE.on(hosts(unexplained)).optional()))
-                .orElseGet(() ->
-                        isOnlyHidden(unexplained) ? checkClientAccess() : investigate(unexplained));
+                .orElseGet(() -> isOnlyHidden(unexplained) ? checkClientAccess() : investigate(unexplained));
         if (needsJoin() && state.member().isPresent() && !isServing()) {
             // A join replaces only its own host's member, and needs all others.
             plan = state.process() == ProcessState.DOWN
@@ -139,7 +138,8 @@ final class PeerRows extends Rows {
 
     /** Refers to the members' hosts. That of a silent member that has never joined may not even exist. */
     private Plan investigate(List<Member> members) {
-        if (!members.stream().allMatch(member -> member.hasNeverJoined() && target.liveness(member) == Liveness.UNKNOWN)) {
+        if (!members.stream()
+                .allMatch(member -> member.hasNeverJoined() && target.liveness(member) == Liveness.UNKNOWN)) {
             return askHosts("To find the cause", members);
         }
         return Plan.of(

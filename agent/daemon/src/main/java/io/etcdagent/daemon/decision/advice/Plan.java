@@ -19,7 +19,12 @@ import java.util.stream.Stream;
  * @param obstacle the gate that stands in the way of every repair, whose own steps follow those of the plan
  * @param suspectsChange whether its first step is about a change since a member last worked
  */
-public record Plan(RepairAction action, List<Step> steps, List<GateView> refusals, Optional<GateView> obstacle, boolean suspectsChange) {
+public record Plan(
+        RepairAction action,
+        List<Step> steps,
+        List<GateView> refusals,
+        Optional<GateView> obstacle,
+        boolean suspectsChange) {
 
     static Plan of(RepairAction action, Step... steps) {
         return of(action, List.of(steps));

@@ -1,20 +1,18 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
-import io.etcdagent.daemon.decision.assessment.StoredMembers;
-
-import io.etcdagent.daemon.decision.assessment.RebuildSource;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
+import io.etcdagent.daemon.decision.assessment.StoredMembers;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.Action.Control;
@@ -139,7 +137,9 @@ final class QuorumRows extends Rows {
         Optional<Finding> cause = target.quorumLossCause();
         if (cause.isPresent()) {
             Plan fix = fix(cause.get());
-            return silent.isEmpty() ? fix : fix.or(Step.FIND_CAUSE.on(hosts(silent)).optional());
+            return silent.isEmpty()
+                    ? fix
+                    : fix.or(Step.FIND_CAUSE.on(hosts(silent)).optional());
         }
         List<Member> missing = silent.stream()
                 .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
@@ -156,10 +156,15 @@ final class QuorumRows extends Rows {
     }
 
     private Step bringBack(List<String> hosts) {
-        boolean needsAll = target.members().filter(list -> list.voters().size() == list.quorum()).isPresent();
+        boolean needsAll = target.members()
+                .filter(list -> list.voters().size() == list.quorum())
+                .isPresent();
         return Step.at(
                 Place.named(hosts),
-                "Bring back " + hosts.stream().map(NextStep::sanitizeName).collect(Collectors.joining(needsAll ? " and " : " or "))
+                "Bring back "
+                        + hosts.stream()
+                                .map(NextStep::sanitizeName)
+                                .collect(Collectors.joining(needsAll ? " and " : " or "))
                         + ", which loses nothing. If etcd runs there, repair the network");
     }
 
@@ -192,7 +197,9 @@ final class QuorumRows extends Rows {
                 .filter(source ->
                         latest.isEmpty() || !responds || source.backup().isPresent())
                 .ifPresent(source -> steps.add(previewRebuild(
-                        Place.WHOLE_CLUSTER, latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,", source)));
+                        Place.WHOLE_CLUSTER,
+                        latest.isEmpty() ? condition + ". To" : "If that shows a lower revision,",
+                        source)));
         if (steps.isEmpty()) {
             return List.of(Steps.previewRebuild(
                             Place.WHOLE_CLUSTER,
@@ -231,11 +238,14 @@ final class QuorumRows extends Rows {
      * leader but commit nothing, so waiting does not help. The dry run names any host that would lose less.
      */
     private List<Step> rebuildWithoutStop() {
-        if (!isStalled() || state.needsNewData() || !gates.rebuild(state.member()).isEmpty()) {
+        if (!isStalled()
+                || state.needsNewData()
+                || !gates.rebuild(state.member()).isEmpty()) {
             return List.of();
         }
         return state.host().rebuildSource().stream()
-                .map(source -> previewRebuild(Place.HERE, "Only if the running members cannot form a quorum. To", source)
+                .map(source -> previewRebuild(
+                                Place.HERE, "Only if the running members cannot form a quorum. To", source)
                         .onlyIf(Condition.QUORUM_LOST))
                 .toList();
     }

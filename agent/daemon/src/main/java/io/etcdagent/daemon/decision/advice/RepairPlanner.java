@@ -1,10 +1,9 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.decision.assessment.FirstStart;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
+import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -51,7 +50,9 @@ public final class RepairPlanner {
         CHANGED_PEER_URL(planner -> planner.peerUrlPlan.isPresent(), planner -> planner.peerUrlPlan.orElseThrow()),
         STOPPED(planner -> planner.host.couldServe(), planner -> planner.host.start()),
         BOOTSTRAP_LOOP(planner -> planner.host.mayBootstrap(), planner -> planner.host.stopRestartLoop()),
-        NO_MEMBER_LIST(planner -> planner.target.members().isEmpty() && !planner.host.runsWithFault(), planner -> planner.quorum.findCluster()),
+        NO_MEMBER_LIST(
+                planner -> planner.target.members().isEmpty() && !planner.host.runsWithFault(),
+                planner -> planner.quorum.findCluster()),
         AGENT_REJECTED(planner -> planner.host.hasRemedyForUnknownQuorum(), planner -> planner.host.fixHost()),
         NO_QUORUM(planner -> planner.target.quorum() != Quorum.SERVING, planner -> planner.quorum.restoreQuorum()),
         // From here on, the target cluster has a quorum.
@@ -181,6 +182,11 @@ public final class RepairPlanner {
         GateView gate = refusals.get(0);
         String remedy = gate.remedy() == null ? "" : " " + gate.remedy();
         Step explanation = Step.manual("No command can repair this yet. " + gate.evidence() + remedy);
-        return new Plan(RepairAction.FIX_MANUALLY, List.of(explanation), List.of(), Optional.of(gate), /* suspectsChange= */ false);
+        return new Plan(
+                RepairAction.FIX_MANUALLY,
+                List.of(explanation),
+                List.of(),
+                Optional.of(gate),
+                /* suspectsChange= */ false);
     }
 }

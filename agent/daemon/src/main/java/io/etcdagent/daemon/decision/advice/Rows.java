@@ -69,14 +69,18 @@ abstract class Rows {
                 .filter(other ->
                         other.symptom() == Symptom.CHANGED && other.isReported() && symptom.involves(other.member()))
                 .filter(other -> target.localChange().isEmpty() && symptom.action() == RepairAction.NONE)
-                .filter(other -> other.couldExplain(symptom)).findFirst().orElse(symptom);
+                .filter(other -> other.couldExplain(symptom))
+                .findFirst()
+                .orElse(symptom);
         boolean elsewhere = finding.symptom() == Symptom.DOWN
                 || finding.symptom() == Symptom.CHANGED
                 || finding.symptom() == Symptom.DIVERGED;
-        Plan plan = Plan.of(elsewhere ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
+        Plan plan = Plan.of(
+                elsewhere ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
                 FindingSteps.of(
                         finding, state.cluster(), supervisor, state.host().config()));
- return finding.symptom() == Symptom.CHANGED ? plan.suspectingChange() : plan; }
+        return finding.symptom() == Symptom.CHANGED ? plan.suspectingChange() : plan;
+    }
 
     /** Returns the first finding in rank that explains why one of the members is unhealthy. */
     Optional<Finding> findCause(List<Member> members) {

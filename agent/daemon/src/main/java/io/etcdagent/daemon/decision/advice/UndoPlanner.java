@@ -30,7 +30,6 @@ import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 
 /**
  * Puts the undoing of a change on this host ahead of a plan. A change is only a suspect, so it gives way to whatever is
@@ -85,7 +84,6 @@ final class UndoPlanner {
                 && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
     }
 
-
     private boolean couldExplainCause() {
         if (state.failure().isPresent()) {
             return change.couldExplain(state.failure().get());
@@ -113,14 +111,13 @@ final class UndoPlanner {
                 && otherwise.steps().stream().limit(1).anyMatch(step -> step.is(Control.LOG));
     }
 
-    
-
     /** Returns how to undo a change that is no edit, as the end of a sentence, or else an empty string. */
     private static String describeUndo(List<ConfigItem> items) {
         if (items.equals(List.of(ConfigItem.BINARY))) {
             return " by reinstalling the former binary";
         }
-        List<ConfigItem> paths = items.stream().flatMap(item -> item.namingSetting().stream()).toList();
+        List<ConfigItem> paths =
+                items.stream().flatMap(item -> item.namingSetting().stream()).toList();
         if (paths.size() < items.size()) {
             return "";
         }
@@ -138,9 +135,7 @@ final class UndoPlanner {
         if (change.detail() == Suspicion.IRREVERSIBLE) {
             return false;
         }
-        return change.action() == RepairAction.START
-                || change.movesData()
-                || canRestoreManifest();
+        return change.action() == RepairAction.START || change.movesData() || canRestoreManifest();
     }
 
     private boolean canRestoreManifest() {
@@ -161,8 +156,6 @@ final class UndoPlanner {
                         .allMatch(
                                 finding -> finding.symptom() == Symptom.CHANGED || !finding.involves(change.member()));
     }
-
-    
 
     private Plan undoOr(Plan otherwise) {
         Optional<Step> apply = applyStep();
@@ -185,7 +178,10 @@ final class UndoPlanner {
         if (change.movesData()) {
             String move = "If the data was meant to move, move it there while etcd is stopped";
             return otherwise.action() == RepairAction.RECOVER
-                    ? plan.or(Steps.RECOVER.asDryRun().withPurpose(move + ", or copy it from the other members").optional())
+                    ? plan.or(Steps.RECOVER
+                            .asDryRun()
+                            .withPurpose(move + ", or copy it from the other members")
+                            .optional())
                     : plan.or(Step.manual(move).optional()).or(lastResort(otherwise));
         }
         return plan.or(alternativeFix(otherwise)).or(lastResort(otherwise));
@@ -231,7 +227,8 @@ final class UndoPlanner {
         }
         Step first = (fix.get(0).is(Control.LOG) ? fix.get(0).withPurpose("Read etcd's log") : fix.get(0))
                 .afterClause("If that does not help, or was intended");
-        return List.of(first.optional()); }
+        return List.of(first.optional());
+    }
 
     private Plan undo(Optional<Step> apply) {
         List<ConfigItem> items = change.clues().items();

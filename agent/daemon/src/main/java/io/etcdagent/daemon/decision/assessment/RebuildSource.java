@@ -1,9 +1,8 @@
 package io.etcdagent.daemon.decision.assessment;
 
-import java.util.List;
 import io.etcdagent.daemon.etcd.model.Member;
-
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 
 /**

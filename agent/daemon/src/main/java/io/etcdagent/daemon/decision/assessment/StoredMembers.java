@@ -1,12 +1,9 @@
 package io.etcdagent.daemon.decision.assessment;
 
-import java.nio.file.Path;
-import java.util.Collections;
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.probe.ClusterProbe.Bootstrap;
@@ -17,6 +14,8 @@ import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
 import java.io.IOException;
 import java.net.URI;
+import java.nio.file.Path;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -45,21 +44,22 @@ public final class StoredMembers implements Bootstrap {
                     || data.member().isEmpty()) {
                 return Optional.empty();
             }
-            List<Member> members = MvccStore.read(
-                            MemberFiles.databaseFile(dataDirectory),
-                            MvccStore::members)
-                    .value()
-                    .members()
-                    .stream()
-                    .map(stored -> toMember(stored, settings, localEndpoint))
-                    .toList();
+            List<Member> members =
+                    MvccStore.read(MemberFiles.databaseFile(dataDirectory), MvccStore::members)
+                            .value()
+                            .members()
+                            .stream()
+                            .map(stored -> toMember(stored, settings, localEndpoint))
+                            .toList();
             MemberList list = new MemberList(data.cluster().get(), members);
             // Other data says nothing about the cluster that this host is meant for. Debian's package leaves a cluster
             // of one.
             return list.find(data.member().get())
-                    .filter(owner -> (members.size() > 1 || settings.initialPeers().isEmpty())
+                    .filter(owner -> (members.size() > 1
+                                    || settings.initialPeers().isEmpty())
                             && ConfiguredMember.of(settings, Optional.empty()).sharesPeerUrl(owner))
-                    .map(owner -> new StoredCluster(list, owner.id(), DataContents.isBlank(dataDirectory, walDirectory)));
+                    .map(owner ->
+                            new StoredCluster(list, owner.id(), DataContents.isBlank(dataDirectory, walDirectory)));
         } catch (IOException | CorruptionException | IllegalArgumentException e) {
             log.debug("Cannot read the members from etcd's data: {}", e.getMessage());
             return Optional.empty();

@@ -1,10 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import java.util.stream.Collectors;
-
-import io.etcdagent.daemon.observation.cluster.Rank;
-import io.etcdagent.daemon.decision.assessment.FirstStart;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Host;
@@ -12,6 +7,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
+import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
@@ -29,12 +25,14 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Rank;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Step;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Derives the {@link Assessment} from the evidence and the failures that match it. Performs no I/O. */
@@ -89,9 +87,9 @@ final class Assessor {
                 context.disruption(),
                 context.refusingPeers(),
                 context.peerUrlTaken(),
-                cause.map(assessor::describe).orElseGet(() -> evidence.notServing().message()),
-                cause
-                        .map(Match::failure)
+                cause.map(assessor::describe)
+                        .orElseGet(() -> evidence.notServing().message()),
+                cause.map(Match::failure)
                         .filter(failure -> failure.kind() != Failure.Kind.FINDING)
                         .map(Failure::id),
                 cause.flatMap(Match::line),
@@ -109,7 +107,9 @@ final class Assessor {
 
     /** Describes the cause, and that the data is missing too. Fixing the cause alone would let etcd start without it. */
     private String describe(Match cause) {
-        return Stream.concat(Stream.of(cause), matches.stream().filter(match -> match.failure().id() == DiagnosisId.WIPED))
+        return Stream.concat(
+                        Stream.of(cause),
+                        matches.stream().filter(match -> match.failure().id() == DiagnosisId.WIPED))
                 .distinct()
                 .map(match -> match.describe(evidence))
                 .collect(Collectors.joining(" "));
@@ -132,7 +132,8 @@ final class Assessor {
         return evidence.localConfig().stream()
                 .flatMap(config -> Stream.concat(
                         matches.stream()
-                                .filter(match -> match.canExplainExit() || match.failure().id() == DiagnosisId.SETTINGS_REJECTED)
+                                .filter(match -> match.canExplainExit()
+                                        || match.failure().id() == DiagnosisId.SETTINGS_REJECTED)
                                 .filter(match -> match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED)
                                 .flatMap(match -> match.line().stream())
                                 .map(line -> config.settings().findMentioned(line)),

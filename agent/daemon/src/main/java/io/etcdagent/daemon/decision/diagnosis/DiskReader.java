@@ -1,8 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.decision.assessment.DataContents;
-
 import io.etcdagent.daemon.decision.assessment.CachedWalReader;
+import io.etcdagent.daemon.decision.assessment.DataContents;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.etcd.model.MemberId;

@@ -1,9 +1,8 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.host.systemd.OsError;
-
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.StartFailure;
 import java.util.List;
 import java.util.Optional;
@@ -49,8 +48,9 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure start
 
     /** Quotes systemd's reason for not having run etcd, or else the last output of the command that has failed. */
     Optional<String> quoteStartFailure() {
-        Optional<LogLine> output =
-                startFailure.error().equals(Optional.of(OsError.START_PRE)) ? new InvocationLog(current).lastMessage() : Optional.empty();
+        Optional<LogLine> output = startFailure.error().equals(Optional.of(OsError.START_PRE))
+                ? new InvocationLog(current).lastMessage()
+                : Optional.empty();
         return startFailure.logLine().map(EtcdLog::parseLine).or(() -> output).map(EtcdLog::quote);
     }
 

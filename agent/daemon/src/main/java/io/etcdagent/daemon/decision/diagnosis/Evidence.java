@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.Redaction;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -20,7 +21,6 @@ import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.Action.Etcdctl;
@@ -129,15 +129,13 @@ record Evidence(
     }
 
     HostIdentity identity() {
-        Optional<ConfiguredMember> configured = localConfig.map(config -> ConfiguredMember.of(config, Optional.empty()));
+        Optional<ConfiguredMember> configured =
+                localConfig.map(config -> ConfiguredMember.of(config, Optional.empty()));
         Optional<MemberId> initial = FirstStartEvidence.findOwnEntry(this).map(Member::id);
         if (initial.isPresent()) {
             return new HostIdentity(HostIdentity.Basis.SETTINGS, initial, Optional.empty(), configured);
         }
-        return HostIdentity.find(
-                cluster(),
-                configured,
-                disk.flatMap(diskEvidence -> diskEvidence.walOwner(cluster())));
+        return HostIdentity.find(cluster(), configured, disk.flatMap(diskEvidence -> diskEvidence.walOwner(cluster())));
     }
 
     Optional<MemberId> localId() {
@@ -501,7 +499,8 @@ record Evidence(
         return evaluateUnit(state -> !state.isActive()
                 && (state.result() == ServiceResult.OOM_KILL
                         || (state.isKilledBySignal()
-                                && (state.exitStatus() == 9 || OsError.fromExit(state).isPresent()))));
+                                && (state.exitStatus() == 9
+                                        || OsError.fromExit(state).isPresent()))));
     }
 
     /** Returns the reason that systemd gives for the unit being down. */
@@ -549,7 +548,8 @@ record Evidence(
     private String explainWorkingDirectory() {
         return localConfig
                 .map(config -> ShellWords.quote(config.settings().workingDirectory()))
-                .map(path -> " To create WorkingDirectory= for the unit's user: mkdir " + path + " && chown -h USER " + path)
+                .map(path ->
+                        " To create WorkingDirectory= for the unit's user: mkdir " + path + " && chown -h USER " + path)
                 .orElse("");
     }
 }

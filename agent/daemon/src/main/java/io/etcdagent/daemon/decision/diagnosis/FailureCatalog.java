@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.Rank;
-import io.etcdagent.daemon.decision.assessment.FirstStart;
-
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.decision.diagnosis.Evidence.unitFailure;
@@ -19,6 +16,7 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMEND
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
+import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.etcd.model.Alarm;
@@ -26,13 +24,14 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
-import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Rank;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.protocol.Action.Call;
@@ -378,7 +377,10 @@ final class FailureCatalog {
                     .logPatterns("incompatible with current running cluster")
                     .describe("The installed etcd is older than the cluster version.")
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
-                    .nextStep("Install the version that the other members run. To compare them", Show.MEMBERS, new Shell("etcd --version"))
+                    .nextStep(
+                            "Install the version that the other members run. To compare them",
+                            Show.MEMBERS,
+                            new Shell("etcd --version"))
                     .thenRetry()
                     .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
 
@@ -411,7 +413,9 @@ final class FailureCatalog {
                     .logPatterns("error validating peerURLs ")
                     .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain("A joining member resolves the host names and compares every URL.")
-                    .nextStep("Correct the setting. To list the peer URLs", evidence -> evidence.etcdctl("member", "list"))
+                    .nextStep(
+                            "Correct the setting. To list the peer URLs",
+                            evidence -> evidence.etcdctl("member", "list"))
                     .nextStep(Step.at(Place.OPERATOR_CHOOSES, "If another member has a new address", Show.CAUSE)
                             .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
@@ -421,7 +425,7 @@ final class FailureCatalog {
                     .describe("{member} cannot join because none of its peers is reachable.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
                     .nextStep(Step.here("To check the peers", Show.CAUSE).on(Place.OTHER_HOSTS))
-.nextStep("Test the connection from this host", FailureCatalog::contactPeer)
+                    .nextStep("Test the connection from this host", FailureCatalog::contactPeer)
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
@@ -468,7 +472,9 @@ final class FailureCatalog {
             failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
                     .provenBy(Evidence::certificateInvalid)
                     .describe("A certificate has expired or is not yet valid.")
-                    .nextStep("Check the clock, then renew the certificate; etcd needs no restart. To list the files", ControlAgent.CHECK_CONFIG)
+                    .nextStep(
+                            "Check the clock, then renew the certificate; etcd needs no restart. To list the files",
+                            ControlAgent.CHECK_CONFIG)
                     .nextStep(Step.manual(Thresholds.CA_ROTATION_GUIDE).optional())
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
@@ -480,7 +486,6 @@ final class FailureCatalog {
                     .explain(
                             "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
                     .nextStep("Check etcd's log, and wait if the member is making progress", Control.LOG)
-                    
                     .thenRetry()
                     .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_QUORUM, BLOCKING)
@@ -536,7 +541,8 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .describe(
                             "etcd exited before opening its data, so the cause is in its settings or on its host{error}.")
-                    .nextStep(evidence -> relieveHostOr(evidence, List.of(Step.here("Correct the error shown in the log line", Control.SETTINGS))))
+                    .nextStep(evidence -> relieveHostOr(
+                            evidence, List.of(Step.here("Correct the error shown in the log line", Control.SETTINGS))))
                     .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
@@ -553,7 +559,11 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .describe("{member} exited with an error{error}.")
-                    .nextStep(evidence -> relieveHostOr(evidence, List.of(Step.here("If the log line refers to a setting, correct it", Control.SETTINGS), Step.here("Otherwise, read the preceding log lines", Control.LOG))))
+                    .nextStep(evidence -> relieveHostOr(
+                            evidence,
+                            List.of(
+                                    Step.here("If the log line refers to a setting, correct it", Control.SETTINGS),
+                                    Step.here("Otherwise, read the preceding log lines", Control.LOG))))
                     .thenRetry()
                     .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 
@@ -623,9 +633,8 @@ final class FailureCatalog {
             case NO_DATA -> healthy ? DiagnosisId.PREFLIGHT : DiagnosisId.WIPED;
             default -> DiagnosisId.PREFLIGHT;
         };
-        Failure.Builder entry = failure(id,
-                        finding.blocksStart() ? FATAL : DEGRADED)
-                .describe(finding.message());
+        Failure.Builder entry =
+                failure(id, finding.blocksStart() ? FATAL : DEGRADED).describe(finding.message());
         if (!healthy
                 && finding.blocksRestart()
                 && !finding.blocksStart()
@@ -720,8 +729,9 @@ final class FailureCatalog {
                 List.of(
                         Step.here(
                                 "Unless disk errors have made it read-only, make it writable. To check",
-                                new Shell(directory.map(path -> "findmnt -T " + path).orElse("findmnt -O ro")
-                                        + "; dmesg -T | tail")),
+                                new Shell(directory
+                                                .map(path -> "findmnt -T " + path)
+                                                .orElse("findmnt -O ro") + "; dmesg -T | tail")),
                         Step.here("If it is read-only for etcd alone, lift that restriction", Control.SETTINGS)
                                 .optional());
             case NO_SPACE, QUOTA_EXCEEDED ->

@@ -1,9 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.Rank;
-
-import io.etcdagent.daemon.observation.cluster.Rank.Harm;
-import io.etcdagent.daemon.observation.cluster.Rank.Basis;
 import io.etcdagent.daemon.decision.advice.Plan;
 import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.decision.assessment.Assessment;
@@ -18,10 +14,13 @@ import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
 import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.host.systemd.OsError;
+import io.etcdagent.daemon.observation.cluster.Rank;
+import io.etcdagent.daemon.observation.cluster.Rank.Basis;
+import io.etcdagent.daemon.observation.cluster.Rank.Harm;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -49,10 +48,20 @@ final class FailureMatcher {
      * @param results the results of the proof if {@code proven}, otherwise those of the preconditions
      * @param local whether it could keep the local member from serving, rather than another one or all of them
      */
-    record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven, Rank rank, boolean local) {
+    record Match(
+            Failure failure,
+            Optional<String> line,
+            List<ConditionResult> results,
+            boolean proven,
+            Rank rank,
+            boolean local) {
         /** Creates the match of a catalog entry or the preflight. A log line alone is no proof. */
         Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
-            this(failure, line, results, proven,
+            this(
+                    failure,
+                    line,
+                    results,
+                    proven,
                     Rank.of(failure.id(), failure.severity() == Severity.DEGRADED ? Harm.IMPAIRMENT : Harm.OUTAGE)
                             .atBest(proven ? Basis.PROVEN : Basis.STATED),
                     !Recommendation.isAboutCluster(failure.id()));
@@ -61,7 +70,6 @@ final class FailureMatcher {
         private Match withHarm(Harm harm) {
             return new Match(failure, line, results, proven, new Rank(harm, rank.basis()), local);
         }
-
 
         /**
          * Returns whether this match rules out a start. A log line alone is not always enough, because the line may
@@ -87,7 +95,8 @@ final class FailureMatcher {
             if (failure.id() == DiagnosisId.UNIT_SETUP_FAILED || failure.id() == DiagnosisId.KILLED) {
                 return evidence.unitError();
             }
-            boolean quotesExit = line.isPresent() && failure.severity() == Severity.FATAL && failure.kind() != Kind.DATA;
+            boolean quotesExit =
+                    line.isPresent() && failure.severity() == Severity.FATAL && failure.kind() != Kind.DATA;
             return quotesExit ? ExitEvidence.osError(evidence) : Optional.empty();
         }
 
@@ -163,7 +172,9 @@ final class FailureMatcher {
                 .filter(match -> !isRedundant(match, matches, evidence))
                 .map(match -> isSecondary(match, matches, evidence) ? match.withHarm(Harm.IMPAIRMENT) : match)
                 .toList();
-        return withFindings(withPreflight(relevantMatches, evidence), evidence).stream().sorted(ORDER).toList();
+        return withFindings(withPreflight(relevantMatches, evidence), evidence).stream()
+                .sorted(ORDER)
+                .toList();
     }
 
     /**
@@ -178,11 +189,14 @@ final class FailureMatcher {
             // Its fix precedes every other step.
             return false;
         }
-        if (!candidate.proven() && candidate.failure().severity() != Severity.FATAL
-                && matches.stream().anyMatch(other -> other.failure().kind() == Kind.UNIT_STATE && other.rank().harm() == Harm.OUTAGE)) {
+        if (!candidate.proven()
+                && candidate.failure().severity() != Severity.FATAL
+                && matches.stream()
+                        .anyMatch(other -> other.failure().kind() == Kind.UNIT_STATE
+                                && other.rank().harm() == Harm.OUTAGE)) {
             return true;
         }
-        return candidate.local() 
+        return candidate.local()
                 && matches.subList(0, matches.indexOf(candidate)).stream()
                         .anyMatch(earlier -> earlier.failure().id() == DiagnosisId.WIPED);
     }
@@ -208,13 +222,17 @@ final class FailureMatcher {
         for (Finding finding : cluster.findings()) {
             Rank rank = finding.rank(cluster);
             boolean ownEvidence = finding.symptom().isEvidence() && !finding.isReported();
-            if (finding.symptom() != Symptom.DOWN && (!finding.is(Symptom.Category.WARNING) || rank.harm() != Harm.NONE || ownEvidence)) {
-                matches.add(
-                        new Match(
-                                FailureCatalog.of(finding, cluster),
-                                finding.clues().logLine(),
-                                finding.clues().details().stream()
-                                        .map(ConditionResult::met).toList(), true, rank, fault.equals(Optional.of(finding))));
+            if (finding.symptom() != Symptom.DOWN
+                    && (!finding.is(Symptom.Category.WARNING) || rank.harm() != Harm.NONE || ownEvidence)) {
+                matches.add(new Match(
+                        FailureCatalog.of(finding, cluster),
+                        finding.clues().logLine(),
+                        finding.clues().details().stream()
+                                .map(ConditionResult::met)
+                                .toList(),
+                        true,
+                        rank,
+                        fault.equals(Optional.of(finding))));
             }
         }
         return matches;
@@ -249,9 +267,11 @@ final class FailureMatcher {
                 default -> finding.blocksStart() || (finding.blocksRestart() && !exitQuoted);
             };
             if (relevant) {
-                Match match = new Match(FailureCatalog.of(explain(finding, evidence), healthy), Optional.empty(), List.of(), true);
+                Match match = new Match(
+                        FailureCatalog.of(explain(finding, evidence), healthy), Optional.empty(), List.of(), true);
                 // Only for a member that is down does the next start matter now.
-                matches.add(finding.blocksStart() ? 0 : matches.size(),
+                matches.add(
+                        finding.blocksStart() ? 0 : matches.size(),
                         match.failure().retry() && evidence.isUnitInactive() ? match.withHarm(Harm.OUTAGE) : match);
             }
         }
@@ -272,7 +292,9 @@ final class FailureMatcher {
         Plan plan = plan(assessment, evidence);
         List<NextStep> steps = plan.spell(evidence.node().spelling());
         List<FindingView> findings = new ArrayList<>();
-        joinChange(matches, plan).forEach(match -> findings.add(toView(match, findings.isEmpty() ? steps : List.of(), assessment, evidence)));
+        joinChange(matches, plan)
+                .forEach(match ->
+                        findings.add(toView(match, findings.isEmpty() ? steps : List.of(), assessment, evidence)));
         String memberStatus = evidence.notServing().message();
         String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
@@ -295,10 +317,13 @@ final class FailureMatcher {
 
     /** Moves what has changed next to the first cause, as the health report does. */
     private static List<Match> joinChange(List<Match> matches, Plan plan) {
-        List<Match> changes = matches.stream().filter(match -> match.failure().id() == DiagnosisId.CHANGED).toList();
+        List<Match> changes = matches.stream()
+                .filter(match -> match.failure().id() == DiagnosisId.CHANGED)
+                .toList();
         List<Match> joined = new ArrayList<>(matches);
         joined.removeAll(changes);
-        boolean leads = joined.isEmpty() || (plan.suspectsChange() && joined.get(0).rank().yieldsToChange());
+        boolean leads = joined.isEmpty()
+                || (plan.suspectsChange() && joined.get(0).rank().yieldsToChange());
         joined.addAll(leads ? 0 : 1, changes);
         return joined;
     }

@@ -1,19 +1,18 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.decision.assessment.FirstStart;
-import java.util.List;
-import io.etcdagent.daemon.etcd.model.Member;
-import java.util.Optional;
-import io.etcdagent.daemon.decision.preflight.PreflightReport;
-import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.decision.assessment.RebuildSource;
-import java.util.Set;
-import java.util.stream.Stream;
-
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.decision.assessment.FirstStart;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.decision.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
 
 /** Tells a first start from a loss of data. Any sign of earlier use rules out a first start. Performs no I/O. */
 final class FirstStartEvidence {
@@ -35,24 +34,33 @@ final class FirstStartEvidence {
      */
     static Optional<Member> findOwnEntry(Evidence evidence) {
         ClusterView cluster = evidence.cluster();
-        if (evidence.members().stream().noneMatch(Member::hasNeverJoined) || cluster.quorum() != Quorum.SERVING || cluster.isListUnconfirmed() || !hasNoHistory(evidence)) {
+        if (evidence.members().stream().noneMatch(Member::hasNeverJoined)
+                || cluster.quorum() != Quorum.SERVING
+                || cluster.isListUnconfirmed()
+                || !hasNoHistory(evidence)) {
             return Optional.empty();
         }
         String name = evidence.localConfig().orElseThrow().settings().name().value();
         List<Member> candidates = evidence.members().stream()
                 .filter(member -> cluster.isLocal(member)
                         || (!cluster.isServing(member)
-                                && (evidence.hasLocalPeerUrl(member) || member.name().equals(name))))
+                                && (evidence.hasLocalPeerUrl(member)
+                                        || member.name().equals(name))))
                 .toList();
         return candidates.stream()
                 .findFirst()
-                .filter(member -> candidates.size() == 1 && member.hasNeverJoined() && !cluster.marks().has(member.id()));
+                .filter(member -> candidates.size() == 1
+                        && member.hasNeverJoined()
+                        && !cluster.marks().has(member.id()));
     }
 
     /** Returns whether etcd has been started on a host that knows no cluster, and that is not merely waiting to join one. */
     private static boolean hasTriedToBootstrap(Evidence evidence) {
         boolean started = evidence.disk().filter(DiskEvidence::databaseExists).isPresent()
-                || evidence.observation().unit().filter(unit -> unit.exitStatus() != 0).isPresent();
+                || evidence.observation()
+                        .unit()
+                        .filter(unit -> unit.exitStatus() != 0)
+                        .isPresent();
         boolean joining = evidence.cluster().missingInitialPeers().isEmpty()
                 && evidence.localConfig()
                         .flatMap(config -> config.settings().get("initial-cluster-state"))
@@ -65,7 +73,9 @@ final class FirstStartEvidence {
         ClusterView cluster = evidence.cluster();
         Context context = evidence.context();
         return evidence.disk().filter(DiskEvidence::blank).isPresent()
-                && evidence.localConfig().filter(config -> config.settings().isCertain()).isPresent()
+                && evidence.localConfig()
+                        .filter(config -> config.settings().isCertain())
+                        .isPresent()
                 // kubeadm adds its members one at a time, and the agent's operations create no initial member either.
                 && context.preflight().pod().isEmpty()
                 && context.intent() == Intent.NONE
@@ -76,7 +86,8 @@ final class FirstStartEvidence {
                 && cluster.clusterMismatch().isEmpty()
                 && cluster.dataLoss().cluster().isEmpty()
                 && cluster.localChange().isEmpty()
-                // A revision takes a log entry, unless it was restored. A restore also lists members that have never joined.
+                // A revision takes a log entry, unless it was restored. A restore also lists members that have never
+                // joined.
                 && cluster.statuses().allMatch(status -> status.revision() <= status.raftIndex())
                 && evidence.log().relevantInvocation().exitReport().stream()
                         .flatMap(line -> FailureCatalog.findLogMatch(line, true).stream())
@@ -93,6 +104,7 @@ final class FirstStartEvidence {
 
     /** Met if no quorum can tell whether the local cluster ID is the right one. */
     static ConditionResult unconfirmed(Evidence evidence) {
-        return ConditionResult.of(judge(evidence) == FirstStart.PRESUMED, "The local data ends before the first election.");
+        return ConditionResult.of(
+                judge(evidence) == FirstStart.PRESUMED, "The local data ends before the first election.");
     }
 }

@@ -14,7 +14,6 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
 
     /** The diagnoses that are not about the local member. */
     private static final Set<DiagnosisId> NOT_LOCAL = Set.of(
-            
             DiagnosisId.TWO_CLUSTERS,
             DiagnosisId.LOST_WRITES,
             DiagnosisId.MEMBER_NOT_STARTED,
@@ -37,7 +36,12 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
     /** Returns the cause of the local member's failure, if only this host can know it. All know of a maintenance. */
     public Optional<DiagnosisId> localCause() {
         boolean healthy = assessment.process() == Assessment.ProcessState.SERVING && !assessment.needsNewData();
-        return assessment.failure().filter(id -> assessment.examined() && !healthy && !isAboutCluster(id) && id != DiagnosisId.STOPPED_FOR_MAINTENANCE);
+        return assessment
+                .failure()
+                .filter(id -> assessment.examined()
+                        && !healthy
+                        && !isAboutCluster(id)
+                        && id != DiagnosisId.STOPPED_FOR_MAINTENANCE);
     }
 
     static boolean isAboutCluster(DiagnosisId id) {

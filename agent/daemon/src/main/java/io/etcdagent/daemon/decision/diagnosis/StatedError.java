@@ -3,11 +3,9 @@ package io.etcdagent.daemon.decision.diagnosis;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Shell;
-
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.Step;
-import java.util.List;
 
 /**
  * The errors in etcd's settings whose log line says it all. They share one form of diagnosis, and differ only in the ID
@@ -48,11 +46,23 @@ enum StatedError {
 
     private Step step() {
         return switch (this) {
-            case PORT -> Step.here("Stop the process that has the port, or change etcd's listen URLs. To find it", new Shell("ss -ltnp"));
-            case ADDRESS -> Step.here("Restore the address, or correct etcd's settings. To list the host's addresses", new Shell("ip -br address"));
-            case TLS_FILE -> Step.here("Correct the certificate, key or CA file, or make it readable by etcd's user", Control.SETTINGS);
+            case PORT ->
+                Step.here(
+                        "Stop the process that has the port, or change etcd's listen URLs. To find it",
+                        new Shell("ss -ltnp"));
+            case ADDRESS ->
+                Step.here(
+                        "Restore the address, or correct etcd's settings. To list the host's addresses",
+                        new Shell("ip -br address"));
+            case TLS_FILE ->
+                Step.here(
+                        "Correct the certificate, key or CA file, or make it readable by etcd's user",
+                        Control.SETTINGS);
             case NAME -> Step.here("Correct ETCD_NAME or ETCD_INITIAL_CLUSTER", Control.SETTINGS);
-            case PEER_URL -> Step.here("Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER", Control.SETTINGS);
+            case PEER_URL ->
+                Step.here(
+                        "Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER",
+                        Control.SETTINGS);
         };
     }
 }

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.gates;
 
-import java.time.Instant;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataContents;
 import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
@@ -25,6 +23,7 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;

@@ -127,15 +127,14 @@ public final class ChangeTracker {
         if (valid.isEmpty() || valid.get().expiry().isExpired() || (unwell && onDemand)) {
             lastReading = Optional.of(read(situation, valid.flatMap(Reading::candidate), view, unit));
         }
-        return lastReading
-                .flatMap(Reading::finding)
-                .filter(change ->
-                        !inMaintenance || change.movesData());
+        return lastReading.flatMap(Reading::finding).filter(change -> !inMaintenance || change.movesData());
     }
 
     /** Returns whether the member fails, is bound to because its start cannot complete, or serves after a loss of writes. */
     public static boolean isUnwell(ClusterView view, UnitState unit) {
-        return view.isLocalMemberUnwell() || unit.isAwaitingFork() || view.dataLoss().cluster().isPresent();
+        return view.isLocalMemberUnwell()
+                || unit.isAwaitingFork()
+                || view.dataLoss().cluster().isPresent();
     }
 
     private Reading read(Situation situation, Optional<MemberSetup> proven, ClusterView view, UnitState unit) {

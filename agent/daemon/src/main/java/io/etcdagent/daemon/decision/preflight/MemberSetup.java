@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import java.util.regex.Pattern;
-
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
@@ -28,6 +26,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -145,7 +144,9 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
 
     private void add(String name, ConfigItem item, String origin, String state, String value) {
         if (item.isValid()) {
-            parts.put(name, new Part(item.key(), origin, state, digest(value.getBytes(StandardCharsets.UTF_8)), null, null));
+            parts.put(
+                    name,
+                    new Part(item.key(), origin, state, digest(value.getBytes(StandardCharsets.UTF_8)), null, null));
         }
     }
 
@@ -187,7 +188,9 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     private Map<String, String> digestDirectives(String unitFile) {
         String joined = unitFile.replaceAll("(?m)^\\h*[#;].*\\R?", "").replaceAll("\\\\\\h*\\R", " ");
         Map<String, String> directives = new TreeMap<>();
-        DIRECTIVE.matcher(joined).results()
+        DIRECTIVE
+                .matcher(joined)
+                .results()
                 .forEach(line -> directives.merge(line.group(1), line.group(2).strip() + "\n", String::concat));
         directives.replaceAll((name, values) -> digest(values.getBytes(StandardCharsets.UTF_8)));
         return directives;

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.etcd.model;
 
-
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.util.List;

@@ -242,12 +242,15 @@ public final class EtcdSettings {
         return !named.isEmpty()
                 ? named
                 : set.stream()
-                        .filter(name -> mentionsValue(error, name) || mentionsListener(error, name) || (name.contains("-") && mentions(error, name.replace('-', ' ') + ":")))
+                        .filter(name -> mentionsValue(error, name)
+                                || mentionsListener(error, name)
+                                || (name.contains("-") && mentions(error, name.replace('-', ' ') + ":")))
                         .toList();
     }
 
     private boolean mentionsValue(String error, String name) {
-        return name.matches(".*-(?:file|dir|urls)") && mentions(error, get(name).orElseThrow().value());
+        return name.matches(".*-(?:file|dir|urls)")
+                && mentions(error, get(name).orElseThrow().value());
     }
 
     /** Returns whether the error is about listening on one of a setting's URLs, which Go prints without the scheme. */

@@ -1,13 +1,12 @@
 package io.etcdagent.daemon.etcd.settings;
 
-import java.nio.file.Files;
-
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import java.net.URI;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;

@@ -1,10 +1,5 @@
 package io.etcdagent.daemon.host.files;
 
-import java.nio.file.attribute.FileTime;
-import java.util.Map;
-import java.util.TreeMap;
-
-import java.util.NavigableMap;
 import static io.etcdagent.datadir.files.SafeFiles.deleteRecursively;
 
 import io.etcdagent.datadir.MemberFiles;
@@ -22,10 +17,14 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.slf4j.Logger;

@@ -69,7 +69,8 @@ public enum OsError {
     /** Returns the error that a message of etcd or of its wrapper states. It is never one of systemd, or a signal. */
     public static Optional<OsError> findIn(String logMessage) {
         return Stream.of(values())
-                .filter(error -> error.number < CHDIR.number && error.logPattern.matcher(logMessage).find())
+                .filter(error -> error.number < CHDIR.number
+                        && error.logPattern.matcher(logMessage).find())
                 .findFirst();
     }
 

@@ -24,8 +24,8 @@ public record StartFailure(Optional<OsError> error, Optional<String> command, Op
             Pattern.compile(" ; ignore_errors=no ; .* ; code=\\(null\\) ; ");
     private static final Pattern FAILED_CONTROL_PROCESS = Pattern.compile("\\S+: Control process exited, code=exited");
     private static final Pattern FAILED_STEP = Pattern.compile("\\S+: Failed (?:at step |to (?:run|spawn) ').*(: .+)");
-    private static final Pattern SKIPPED = Pattern.compile(
-            "(?<dependency>Dependency failed for |\\S+: Job \\S+/start failed with result 'dependency')"
+    private static final Pattern SKIPPED =
+            Pattern.compile("(?<dependency>Dependency failed for |\\S+: Job \\S+/start failed with result 'dependency')"
                     + "|(?<assertion>Assertion failed for |\\S+: Job \\S+/start failed with result 'assert')"
                     + "|Condition check resulted in |[^{\"]* skipped(?: because|, unmet condition)");
 
@@ -94,7 +94,9 @@ public record StartFailure(Optional<OsError> error, Optional<String> command, Op
         for (int i = journal.size() - 1; i >= 0 && !journal.get(i).startsWith("Starting "); i--) {
             String line = journal.get(i);
             startFailed |= line.startsWith("Failed to start ");
-            if (startFailed && mayBeBefore != mayBeAfter && FAILED_CONTROL_PROCESS.matcher(line).lookingAt()) {
+            if (startFailed
+                    && mayBeBefore != mayBeAfter
+                    && FAILED_CONTROL_PROCESS.matcher(line).lookingAt()) {
                 OsError error = mayBeBefore ? OsError.START_PRE : OsError.START_POST;
                 return Optional.of(new StartFailure(Optional.of(error), Optional.empty(), Optional.of(line)));
             }

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.host.systemd;
 
-import java.util.Map;
-
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.UnitSpelling;
@@ -23,6 +21,7 @@ import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;

@@ -394,12 +394,17 @@ public record ClusterView(
     boolean slowsLeader(Finding finding) {
         return SLOWNESS.contains(finding.symptom())
                 && observations.stream().allMatch(member -> member.status().isPresent())
-                && finding.suspects(this).stream().anyMatch(id -> status(id).filter(MemberStatus::isLeader).isPresent());
+                && finding.suspects(this).stream()
+                        .anyMatch(
+                                id -> status(id).filter(MemberStatus::isLeader).isPresent());
     }
 
     /** Returns the finding that says why there is no quorum, although enough voters run. */
     public Optional<Finding> quorumLossCause() {
-        if (waitsForOthers() || localMember().filter(local -> liveness(local) == Liveness.ALIVE).isEmpty()) {
+        if (waitsForOthers()
+                || localMember()
+                        .filter(local -> liveness(local) == Liveness.ALIVE)
+                        .isEmpty()) {
             return Optional.empty();
         }
         // Neither a voter that is down nor one with other data keeps the running ones from electing a leader.
@@ -748,7 +753,8 @@ public record ClusterView(
                     + member.peerUrls().stream()
                             .findFirst()
                             .filter(url -> observation.liveness() != Liveness.ALIVE)
-                            .map(url -> ", and this host cannot connect to port " + UrlHost.port(url) + " of " + UrlHost.of(url))
+                            .map(url -> ", and this host cannot connect to port " + UrlHost.port(url) + " of "
+                                    + UrlHost.of(url))
                             .orElse(""));
         }
         if (status == null) {
@@ -902,9 +908,7 @@ public record ClusterView(
                                                             .orElse(0),
                                                     /* client= */ true))
                                     .from(Finding.Source.CLIENT))));
-            return Stream.concat(clientFailures.stream(), findings.stream())
-                    
-                    .toList();
+            return Stream.concat(clientFailures.stream(), findings.stream()).toList();
         }
 
         /** Returns the view, with the findings in the order of their {@link Rank}. */
@@ -913,7 +917,9 @@ public record ClusterView(
             Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
             return unranked.findings().size() < 2
                     ? unranked
-                    : build(unranked.findings().stream().sorted(byRank.thenComparing(Finding::symptom)).toList());
+                    : build(unranked.findings().stream()
+                            .sorted(byRank.thenComparing(Finding::symptom))
+                            .toList());
         }
 
         private ClusterView build(List<Finding> allFindings) {
@@ -931,7 +937,8 @@ public record ClusterView(
                     clusterMismatch,
                     dataLoss,
                     marks,
-                    otherClusters, allFindings,
+                    otherClusters,
+                    allFindings,
                     absences,
                     missingInitialPeers,
                     bootstrapping);

@@ -1,16 +1,15 @@
 package io.etcdagent.daemon.observation.cluster;
 
-import java.util.Collections;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.host.systemd.OsError;
-
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.RepairAction;
 import java.net.URI;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -226,7 +225,9 @@ public record Finding(
         if (Collections.disjoint(suspects(view), other.suspects(view)) || other.is(Symptom.Category.FAULT)) {
             return false;
         }
-        if (symptom == Symptom.OPEN_FILES || (other.rank(view).basis() == Rank.Basis.INFERRED && rank(view).basis() != Rank.Basis.INFERRED)) {
+        if (symptom == Symptom.OPEN_FILES
+                || (other.rank(view).basis() == Rank.Basis.INFERRED
+                        && rank(view).basis() != Rank.Basis.INFERRED)) {
             return true;
         }
         return other.is(Symptom.Category.CONNECTION)
@@ -238,7 +239,9 @@ public record Finding(
     /** Returns the items of this change, without a directive whose effect on etcd's settings is among them. */
     public List<ConfigItem> changedItems() {
         boolean hasSetting = clues.items().stream().anyMatch(item -> item.kind() == ConfigItem.Kind.SETTING);
-        return clues.items().stream().filter(item -> !hasSetting || !item.passesSettings()).toList();
+        return clues.items().stream()
+                .filter(item -> !hasSetting || !item.passesSettings())
+                .toList();
     }
 
     /** Returns whether this change makes etcd look for its data in another place. */
@@ -255,11 +258,12 @@ public record Finding(
 
     /** Returns false if this change has nothing to do with a fault of the host, and so gives way to it. */
     public boolean couldExplain(DiagnosisId fault) {
-        List<ConfigItem> items = changedItems(); return switch (fault) {
-            case DATA_UNREADABLE, DATABASE_LOCKED, DISK_FULL, DISK_FAILING -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
+        List<ConfigItem> items = changedItems();
+        return switch (fault) {
+            case DATA_UNREADABLE, DATABASE_LOCKED, DISK_FULL, DISK_FAILING ->
+                items.stream().anyMatch(ConfigItem::affectsDataAccess);
             case PORT_IN_USE, ADDRESS_NOT_AVAILABLE -> items.stream().anyMatch(ConfigItem::affectsAddresses);
- case KILLED ->
-                !items.stream().allMatch(ConfigItem::isReloaded);
+            case KILLED -> !items.stream().allMatch(ConfigItem::isReloaded);
             case OPEN_FILES -> !items.stream().allMatch(ConfigItem::isOfEtcd);
             case PROCESS_FROZEN, DISK_HUNG, PACKET_LOSS -> false;
             default -> true;

@@ -108,7 +108,8 @@ public final class HighWaterMarks {
         /** Returns whether the member has a mark. The agent of one that has never served publishes an empty one. */
         public boolean has(MemberId member) {
             Claim claim = published.get(member);
-            return observed.containsKey(member) || (claim != null && !claim.mark().equals(Mark.NONE));
+            return observed.containsKey(member)
+                    || (claim != null && !claim.mark().equals(Mark.NONE));
         }
 
         /** Returns the higher mark of each member. Observations and claims are kept apart. */

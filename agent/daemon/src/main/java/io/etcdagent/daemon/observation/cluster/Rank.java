@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.protocol.DiagnosisId;
-
 import java.util.Comparator;
 
 /**
@@ -12,7 +11,8 @@ import java.util.Comparator;
  * what is published. It decides no gate, and never whether data may be given up.
  */
 public record Rank(Harm harm, Basis basis) implements Comparable<Rank> {
-    private static final Comparator<Rank> ORDER = Comparator.comparing(Rank::harm).thenComparing(Rank::basis);
+    private static final Comparator<Rank> ORDER =
+            Comparator.comparing(Rank::harm).thenComparing(Rank::basis);
 
     /** What a cause does to the cluster, worst first. */
     public enum Harm {
@@ -46,12 +46,34 @@ public record Rank(Harm harm, Basis basis) implements Comparable<Rank> {
     public static Rank of(DiagnosisId cause, Harm harm) {
         return switch (cause) {
             case TWO_CLUSTERS, LOST_WRITES -> new Rank(Harm.DATA_LOSS, Basis.PROVEN);
-            case ROLLED_BACK, DIVERGED, CLONED_HOST, STRAY_MEMBER, REMOVED, WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING,
+            case ROLLED_BACK,
+                    DIVERGED,
+                    CLONED_HOST,
+                    STRAY_MEMBER,
+                    REMOVED,
+                    WAL_INCONSISTENT,
+                    WAL_CORRUPT,
+                    WAL_MISSING,
                     DATABASE_CORRUPT -> new Rank(harm, Basis.PROVEN);
             case CHANGED, CHANGED_SINCE_EXIT -> new Rank(harm, Basis.CHANGED);
-            case WIPED, STOPPED, PEER_UNREACHABLE,  NO_QUORUM, QUORUM_UNKNOWN, MEMBER_STALLED,
-                    MEMBER_ABSENT, MEMBER_FLAPPING, FREQUENT_ELECTIONS, CRASHED, START_TIMED_OUT, START_LIMIT, SLOW_DISK,
-                    SLOW_NETWORK, CPU_STARVED, OVERLOADED, MEMORY_LIMIT, DISK_FREE -> new Rank(harm, Basis.INFERRED);
+            case WIPED,
+                    STOPPED,
+                    PEER_UNREACHABLE,
+                    NO_QUORUM,
+                    QUORUM_UNKNOWN,
+                    MEMBER_STALLED,
+                    MEMBER_ABSENT,
+                    MEMBER_FLAPPING,
+                    FREQUENT_ELECTIONS,
+                    CRASHED,
+                    START_TIMED_OUT,
+                    START_LIMIT,
+                    SLOW_DISK,
+                    SLOW_NETWORK,
+                    CPU_STARVED,
+                    OVERLOADED,
+                    MEMORY_LIMIT,
+                    DISK_FREE -> new Rank(harm, Basis.INFERRED);
             default -> new Rank(harm, Basis.STATED);
         };
     }

@@ -102,7 +102,7 @@ public enum Symptom implements WireEnum {
     /** The link between two followers is lost, as their own etcd reports it. */
     DISCONNECTED(
             Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "etcd has no connection between {member} and {peers}"),
-    
+
     CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
     SLOW_DISK(Category.IMPAIRMENT, DiagnosisId.SLOW_DISK, "The disk of {member} is slow: a write takes {value} ms"),
     CPU_STARVED(Category.IMPAIRMENT, DiagnosisId.CPU_STARVED, "etcd on {member} waits for a CPU {value}% of the time"),
@@ -147,7 +147,7 @@ public enum Symptom implements WireEnum {
 
     // These, like OPEN_FILES, are the critical health checks of the same name.
     MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
-    
+
     DISK_FREE(Category.WARNING, DiagnosisId.DISK_FREE, "The disk of {member} is almost full"),
     PREFLIGHT(Category.WARNING, DiagnosisId.PREFLIGHT, "The data files of {member} are gone, but etcd still runs"),
     CERTIFICATE_EXPIRY(

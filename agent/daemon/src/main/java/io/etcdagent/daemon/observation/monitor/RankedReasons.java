@@ -1,29 +1,28 @@
 package io.etcdagent.daemon.observation.monitor;
 
-import java.util.ArrayList;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import java.util.Comparator;
-import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Rank;
+import io.etcdagent.daemon.observation.cluster.Rank.Basis;
+import io.etcdagent.daemon.observation.cluster.Rank.Harm;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.WireEnum;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.etcd.model.MemberId;
 import java.util.Optional;
-import io.etcdagent.daemon.observation.cluster.Quorum;
-import io.etcdagent.daemon.observation.cluster.Rank;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import java.util.Set;
 import java.util.stream.Stream;
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.protocol.WireEnum;
-
-import io.etcdagent.daemon.observation.cluster.Rank.Basis;
-import io.etcdagent.daemon.observation.cluster.Rank.Harm;
-import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 
 /**
  * Describes the findings of a health check, and orders them with all other reasons by their {@link Rank}. The first
@@ -31,7 +30,8 @@ import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
  */
 final class RankedReasons {
     /** The order within a rank, which is that in which the planner attends to them. Other kinds come last. */
-    private static final List<ReasonKind> KINDS = List.of(ReasonKind.QUORUM, ReasonKind.DIAGNOSIS, ReasonKind.ALARM, ReasonKind.FINDING);
+    private static final List<ReasonKind> KINDS =
+            List.of(ReasonKind.QUORUM, ReasonKind.DIAGNOSIS, ReasonKind.ALARM, ReasonKind.FINDING);
 
     private final ClusterView view;
     private final AdditionalReasons additional;
@@ -52,7 +52,9 @@ final class RankedReasons {
     }
 
     private boolean isExplained(Finding finding) {
-        boolean diagnosed = finding.symptom() == Symptom.DOWN && !finding.isReported() && additional.diagnosis().isPresent();
+        boolean diagnosed = finding.symptom() == Symptom.DOWN
+                && !finding.isReported()
+                && additional.diagnosis().isPresent();
         return diagnosed || problems.values().stream().anyMatch(better -> better.explains(finding, view));
     }
 
@@ -63,13 +65,17 @@ final class RankedReasons {
 
     /** Returns the findings that degrade this node: its failed connections, and what keeps its member from serving. */
     List<Reason> nodeFindings() {
-        return problems.entrySet().stream().filter(entry -> isAboutNode(entry.getValue())).map(Map.Entry::getKey).toList();
+        return problems.entrySet().stream()
+                .filter(entry -> isAboutNode(entry.getValue()))
+                .map(Map.Entry::getKey)
+                .toList();
     }
 
     private boolean isAboutNode(Finding finding) {
         boolean local = view.localId().equals(Optional.of(finding.member()));
         return !finding.isReported()
-                && (finding.is(Symptom.Category.CONNECTION) || (local && finding.rank(view).harm() == Harm.OUTAGE));
+                && (finding.is(Symptom.Category.CONNECTION)
+                        || (local && finding.rank(view).harm() == Harm.OUTAGE));
     }
 
     /** Returns the distinct reasons: the problems by rank, and then their consequences. */
@@ -78,7 +84,9 @@ final class RankedReasons {
                 .distinct()
                 .sorted(Comparator.comparing(Reason::impact)
                         .thenComparing(this::rank)
-                        .thenComparingLong(reason -> KINDS.stream().takeWhile(kind -> !reason.is(kind)).count()))
+                        .thenComparingLong(reason -> KINDS.stream()
+                                .takeWhile(kind -> !reason.is(kind))
+                                .count()))
                 .toList();
     }
 
@@ -92,13 +100,16 @@ final class RankedReasons {
         Harm localHarm = view.localMember().filter(view::isServing).isPresent() ? Harm.IMPAIRMENT : Harm.OUTAGE;
         return switch (WireEnum.find(ReasonKind.values(), reason.kind()).orElseThrow()) {
             case OTHER_CLUSTER ->
-                Rank.of(view.otherClusters().isEmpty() ? DiagnosisId.STRAY_MEMBER : DiagnosisId.TWO_CLUSTERS, Harm.OUTAGE);
+                Rank.of(
+                        view.otherClusters().isEmpty() ? DiagnosisId.STRAY_MEMBER : DiagnosisId.TWO_CLUSTERS,
+                        Harm.OUTAGE);
             case LOST_WRITES -> Rank.of(DiagnosisId.LOST_WRITES, harm);
             case QUORUM -> Rank.of(DiagnosisId.NO_QUORUM, Harm.OUTAGE);
             case DIAGNOSIS -> {
                 // A host that is not a member cannot be why the quorum is missing.
                 boolean unlisted = reason.memberIds().isEmpty() && view.waitsForOthers();
-                yield Rank.of(additional.diagnosis().orElseThrow().id(), Harm.OUTAGE).atBest(unlisted ? Basis.INFERRED : Basis.PROVEN);
+                yield Rank.of(additional.diagnosis().orElseThrow().id(), Harm.OUTAGE)
+                        .atBest(unlisted ? Basis.INFERRED : Basis.PROVEN);
             }
             case ALARM ->
                 view.alarms().isEmpty() || view.quorum() != Quorum.SERVING
@@ -131,7 +142,8 @@ final class RankedReasons {
                     .findFirst()
                     .ifPresent(finding -> reasons.add(1, describe(finding).about(cause.memberIds())));
             if (sorted.stream().allMatch(reason -> reason.logLine() == null) && !evidence.isEmpty()) {
-                reasons.set(0, cause.withLogLine(evidence.get(0).clues().logLine().orElse(null)));
+                reasons.set(
+                        0, cause.withLogLine(evidence.get(0).clues().logLine().orElse(null)));
             }
             reasons.addAll(additional.suspectsChange() && rank(cause).yieldsToChange() ? 0 : 1, describeChanges());
         }
@@ -141,7 +153,8 @@ final class RankedReasons {
                     && finding.symptom() != Symptom.CHANGED
                     && (finding.isReported() || !finding.symptom().isCheck())) {
                 // Without its quotation, a repeated warning adds nothing to a problem.
-                boolean unquoted = !sorted.isEmpty() && finding.isReported() && finding.symptom() == Symptom.REPEATED_WARNING;
+                boolean unquoted =
+                        !sorted.isEmpty() && finding.isReported() && finding.symptom() == Symptom.REPEATED_WARNING;
                 reasons.add(Reason.warning(ReasonKind.FINDING, finding.describeWithSource(view))
                         .about(suspects(finding))
                         .withLogLine(finding.clues().logLine().orElse(null))
@@ -168,7 +181,8 @@ final class RankedReasons {
         Finding finding = problems.get(cause);
         return finding != null
                 && warning.symptom() == Symptom.REJECTS_CONNECTIONS
-                && (finding.symptom() == Symptom.CERTIFICATE_REJECTED || finding.symptom() == Symptom.ETCD_CANNOT_CONNECT)
+                && (finding.symptom() == Symptom.CERTIFICATE_REJECTED
+                        || finding.symptom() == Symptom.ETCD_CANNOT_CONNECT)
                 && finding.peers().contains(warning.member());
     }
 
@@ -178,12 +192,15 @@ final class RankedReasons {
                 .filter(finding -> finding.symptom() == Symptom.CHANGED)
                 .map(change -> change.isReported()
                         ? describe(change)
-                        : Reason.problem(ReasonKind.FINDING, change.describeValues(view)).about(suspects(change)))
+                        : Reason.problem(ReasonKind.FINDING, change.describeValues(view))
+                                .about(suspects(change)))
                 .toList();
     }
 
     private List<Member> membersOf(Reason reason) {
-        return reason.memberIds().stream().flatMap(id -> view.find(MemberId.parse(id)).stream()).toList();
+        return reason.memberIds().stream()
+                .flatMap(id -> view.find(MemberId.parse(id)).stream())
+                .toList();
     }
 
     private Stream<Finding> ownFirst() {
@@ -191,7 +208,8 @@ final class RankedReasons {
     }
 
     private Reason describe(Finding finding) {
-        return Reason.problem(ReasonKind.FINDING, finding.describeWithSource(view)).about(suspects(finding));
+        return Reason.problem(ReasonKind.FINDING, finding.describeWithSource(view))
+                .about(suspects(finding));
     }
 
     private List<String> suspects(Finding finding) {

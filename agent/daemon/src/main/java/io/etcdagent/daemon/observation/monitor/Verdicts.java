@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.observation.monitor;
 
-import java.util.stream.Stream;
-
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -12,7 +10,6 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterSentences;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
 import io.etcdagent.daemon.observation.cluster.Liveness;
@@ -35,14 +32,13 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Derives the verdicts for the cluster, its members and this node from an observation, with the reasons ordered by
@@ -70,7 +66,11 @@ public final class Verdicts {
      * @param upgrading whether an upgrade is running, during which mixed versions are expected
      */
     public record AdditionalReasons(
-            Optional<Reason> maintenance, List<Reason> node, Optional<Diagnosis> diagnosis, boolean suspectsChange, boolean upgrading) {
+            Optional<Reason> maintenance,
+            List<Reason> node,
+            Optional<Diagnosis> diagnosis,
+            boolean suspectsChange,
+            boolean upgrading) {
 
         static final AdditionalReasons NONE =
                 new AdditionalReasons(Optional.empty(), List.of(), Optional.empty(), false, false);
@@ -116,7 +116,8 @@ public final class Verdicts {
         if (!isStale(view, age)) {
             return reasons;
         }
-        Reason stale = Reason.problem(ReasonKind.AGENT, "This report is stale: the last health check was " + age.toSeconds() + " s ago.");
+        Reason stale = Reason.problem(
+                ReasonKind.AGENT, "This report is stale: the last health check was " + age.toSeconds() + " s ago.");
         return Stream.concat(Stream.of(stale), reasons.stream()).toList();
     }
 
@@ -167,18 +168,18 @@ public final class Verdicts {
         List<Reason> reasons = clusterWideFindings(view);
         describeQuorum(view)
                 .ifPresent(message -> reasons.add(Reason.problem(ReasonKind.QUORUM, message)
-                        .consequenceIf(view.replacementCluster().isPresent() || view.quorumLossCause().isPresent())));
+                        .consequenceIf(view.replacementCluster().isPresent()
+                                || view.quorumLossCause().isPresent())));
         List<Member> members = view.members().map(MemberList::members).orElse(List.of()).stream()
                 .sorted(Comparator.comparing(Member::name))
                 .toList();
         reasons.addAll(ranked.clusterFindings());
         members.stream()
                 .filter(member -> !isExplained(member, view))
-                
                 .forEach(member -> reasons.addAll(memberProblems(view, member, additional)));
         members.forEach(member -> ClusterSentences.describeAbsence(view, member)
                 .ifPresent(message -> reasons.add(about(member, ReasonKind.MEMBER, message))));
-        
+
         if (view.members().isPresent()) {
             addLeaderReasons(view, additional, reasons);
             addAlarmReasons(view, reasons);
@@ -193,7 +194,7 @@ public final class Verdicts {
                 .maintenance()
                 .ifPresent(reason -> reasons.add(
                         reason.consequenceIf(unavailable && reason.memberIds().isEmpty())));
- return ranked.sort(reasons);
+        return ranked.sort(reasons);
     }
 
     /** Returns why the cluster is not available, unless it is, or the findings about its certificates say so. */
@@ -276,8 +277,6 @@ public final class Verdicts {
                 : Verdict.UNAVAILABLE;
     }
 
-    
-
     /** Returns whether a finding says why the member is unhealthy, which makes the failed request a detail. */
     private static boolean isExplained(Member member, ClusterView view) {
         return view.findingsAbout(member).stream()
@@ -286,8 +285,6 @@ public final class Verdicts {
                                 && (finding.id() == DiagnosisId.ROLLED_BACK
                                         || !view.rolledBackMembers().containsKey(member.id()))));
     }
-
-    
 
     private static Optional<Reason> describeListAge(ClusterView view) {
         return view.isListUnconfirmed() && view.members().isPresent()
@@ -426,7 +423,8 @@ public final class Verdicts {
         return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
     }
 
-    private List<Reason> nodeReasons(HealthObservation observation, AdditionalReasons additional, RankedReasons ranked) {
+    private List<Reason> nodeReasons(
+            HealthObservation observation, AdditionalReasons additional, RankedReasons ranked) {
         ClusterView view = observation.cluster();
         List<Reason> reasons = clusterWideFindings(view);
         reasons.addAll(ranked.nodeFindings());
@@ -452,7 +450,7 @@ public final class Verdicts {
         }
         reasons.addAll(additional.node());
         describeListAge(view).ifPresent(reasons::add);
- return ranked.sort(reasons);
+        return ranked.sort(reasons);
     }
 
     private NodeHealth nodeHealth(HealthObservation observation, Duration age, List<Reason> reasons) {
@@ -496,8 +494,9 @@ public final class Verdicts {
             return Optional.empty();
         }
         if (unit.isAwaitingFork() && view.localMember().filter(view::isServing).isPresent()) {
-            return Optional.of("etcd serves, but systemd waits for it to fork, and will stop it when the start times out. "
-                    + node.unitName() + " needs Type=notify.");
+            return Optional.of(
+                    "etcd serves, but systemd waits for it to fork, and will stop it when the start times out. "
+                            + node.unitName() + " needs Type=notify.");
         }
         String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("");
@@ -554,7 +553,10 @@ public final class Verdicts {
                 || (member.isStarted() && isMissing(member, view))
                 || (lacksQuorum(view)
                         && (view.isLocal(member) || view.status(member.id()).isPresent()));
-        boolean silent = member.isStarted() && !member.hasNeverJoined() && !view.isLocal(member) && view.liveness(member) == Liveness.UNKNOWN;
+        boolean silent = member.isStarted()
+                && !member.hasNeverJoined()
+                && !view.isLocal(member)
+                && view.liveness(member) == Liveness.UNKNOWN;
         view.unavailableReason(member, view.name(member))
                 .map(message -> silent
                         ? view.name(member) + " is unreachable on all of its ports: its host is down or cut off"

@@ -189,9 +189,7 @@ public final class ConnectionProbe {
                         .filter(target -> isDue(target, now, cluster, onDemand))
                         .toList(),
                 cluster);
-        silent = targets.stream()
-                .filter(target -> isSilent(target, cluster))
-                .collect(Collectors.toSet());
+        silent = targets.stream().filter(target -> isSilent(target, cluster)).collect(Collectors.toSet());
         return cluster.toBuilder()
                 .observations(cluster.observations().stream()
                         .map(this::applyClientFailure)

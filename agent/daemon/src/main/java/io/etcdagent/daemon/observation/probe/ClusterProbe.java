@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.observation.probe;
 
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -12,6 +10,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.net.PortState;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.etcd.tls.TlsFailure;
@@ -347,7 +346,8 @@ public final class ClusterProbe {
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
         Optional<MemberList> reportedList = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
         Optional<StoredCluster> stored = reportedList.isPresent() ? Optional.empty() : readStoredMembers();
-        Optional<MemberList> list = stored.isPresent() ? queryStoredMembers(stored.get(), unit, responses) : reportedList;
+        Optional<MemberList> list =
+                stored.isPresent() ? queryStoredMembers(stored.get(), unit, responses) : reportedList;
         if (reportedList.isEmpty()) {
             deadline = time.after(PROBE_TIMEOUT);
         }
@@ -663,7 +663,8 @@ public final class ClusterProbe {
                 .filter(list -> list.members().stream()
                         .flatMap(member -> member.peerUrls().stream())
                         .anyMatch(url -> local.initialPeers().containsKey(url)
-                                || (local.peerUrls().contains(url) && !EtcdSettings.isLoopbackOrWildcard(List.of(url)))))
+                                || (local.peerUrls().contains(url)
+                                        && !EtcdSettings.isLoopbackOrWildcard(List.of(url)))))
                 .findFirst();
         confirmedList.ifPresent(list -> {
             cache.updateList(list);
@@ -712,10 +713,11 @@ public final class ClusterProbe {
             log.debug("Cannot read the members from etcd's data", e);
             return Optional.empty();
         }
-        }
+    }
 
     private static boolean isSilent(Map<ProbeTarget, ProbeResponse> responses) {
-        return responses.values().stream().allMatch(response -> response.status().isEmpty());
+        return responses.values().stream()
+                .allMatch(response -> response.status().isEmpty());
     }
 
     /**
@@ -732,7 +734,8 @@ public final class ClusterProbe {
                 remoteTargets(Optional.of(list.without(stored.owner()))),
                 responses,
                 time.after(CALL_TIMEOUT));
-        boolean notReady = stored.blank() || unit.filter(UnitState::isAwaitingReadiness).isPresent();
+        boolean notReady =
+                stored.blank() || unit.filter(UnitState::isAwaitingReadiness).isPresent();
         if (!notReady
                 && isSilent(responses)
                 && list.voters().stream()

@@ -239,7 +239,8 @@ public final class NodeMonitor implements AutoCloseable {
         return deadline != null && deadline.isExpired()
                 ? cluster.get().localId().stream()
                         .map(id -> Finding.of(Symptom.DISK_HUNG, id))
-                        .toList() : currentFindings();
+                        .toList()
+                : currentFindings();
     }
 
     /** Returns none after a restart of etcd, until the new process has been measured. */

@@ -1,13 +1,12 @@
 package io.etcdagent.daemon.observation.resources;
 
-import io.etcdagent.daemon.etcd.model.UrlHost;
-
 import static java.util.Comparator.comparing;
 import static java.util.Comparator.comparingDouble;
 import static java.util.Comparator.comparingLong;
 
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -434,7 +433,8 @@ public record Thresholds(
                 "etcd has " + etcd.openFiles() + " of " + maxFiles + " usable file descriptors open ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.OPEN_FILES))
                         + ").",
-                freeFileDescriptors(cluster.localMember(), spelling.supervisor()).toArray(Step[]::new));
+                freeFileDescriptors(cluster.localMember(), spelling.supervisor())
+                        .toArray(Step[]::new));
     }
 
     /** Returns the steps for a member that runs out of file descriptors. A leak would exhaust a higher limit too. */
@@ -447,11 +447,13 @@ public record Thresholds(
                 .orElse(DEFAULT_CLIENT_PORT);
         Step raiseLimit = supervisor == Supervisor.KUBELET
                 ? Step.manual("If none leaks them, raise LimitNOFILE= of the container runtime")
-                : Step.here("If none leaks them, set LimitNOFILE=65536 in the unit, and reload it. Then", Operate.RESTART);
+                : Step.here(
+                        "If none leaks them, set LimitNOFILE=65536 in the unit, and reload it. Then", Operate.RESTART);
         return List.of(
                 Step.here(
                         "To see which client's connections use up the limit",
-                        new Shell("ss -Htn sport " + port + " | awk '{sub(/:[0-9]+$/,\"\",$5); print $5}' | sort | uniq -c")),
+                        new Shell("ss -Htn sport " + port
+                                + " | awk '{sub(/:[0-9]+$/,\"\",$5); print $5}' | sort | uniq -c")),
                 raiseLimit.optional());
     }
 

@@ -1,10 +1,9 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.decision.assessment.StoredMembers;
-
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
+import io.etcdagent.daemon.decision.assessment.StoredMembers;
 import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.decision.gates.RebuildGates.Lag;
 import io.etcdagent.daemon.decision.gates.RebuildGates.LocalState;

@@ -294,7 +294,8 @@ public final class RestoredData {
                         || (isQuickToCheck() && findCorruption(Optional.empty()).isPresent()));
         // A start without data leaves an empty database file, which has revision 1.
         Optional<RebuildSource> best = preferBackup || database.revision() <= 1
-                ? Stream.concat(backup.stream(), findDataAfterLeave().stream()).max(Comparator.comparingLong(RebuildSource::revision))
+                ? Stream.concat(backup.stream(), findDataAfterLeave().stream())
+                        .max(Comparator.comparingLong(RebuildSource::revision))
                 : Optional.of(new RebuildSource(Optional.empty(), database.revision()));
         return best.map(source -> new RebuildSource(source.backup(), source.revision(), database.members()));
     }

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.decision.assessment.FirstStart;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.decision.advice.RepairPlanner.Row;
@@ -13,6 +11,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.DataContents;
+import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;

@@ -1,27 +1,27 @@
 package io.etcdagent.daemon.decision.assessment;
 
-import java.util.ArrayList;
-import io.etcdagent.testkit.Await;
-import java.time.Duration;
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-import java.nio.file.Files;
-import java.io.IOException;
-import java.util.List;
-import io.etcdagent.testkit.LocalCluster;
-import io.etcdagent.daemon.etcd.settings.LocalMember;
-import java.util.Map;
-import java.util.Optional;
-import java.nio.file.Path;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.Test;
-import io.etcdagent.datadir.testing.WalWriter;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.testkit.Etcdctl;
-import io.etcdagent.testkit.EtcdProcess;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.probe.ClusterProbe.StoredCluster;
+import io.etcdagent.datadir.testing.WalWriter;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.EtcdProcess;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.LocalCluster;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Tests the proof that data holds no write, on the files of a real etcd. */
 final class BlankDataIT {
@@ -34,18 +34,34 @@ final class BlankDataIT {
 
     private static Optional<StoredCluster> readMembers(EtcdProcess member, Path data, String initialCluster) {
         EtcdSettings settings = EtcdSettings.of(
-                Map.of("data-dir", data.toString(), "initial-advertise-peer-urls", member.peerUrl().toString(), "initial-cluster", initialCluster),
+                Map.of(
+                        "data-dir",
+                        data.toString(),
+                        "initial-advertise-peer-urls",
+                        member.peerUrl().toString(),
+                        "initial-cluster",
+                        initialCluster),
                 "in a test",
                 data);
-        return new StoredMembers().read(
-                new LocalMember(settings, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty()),
-                member.clientUrl());
+        return new StoredMembers()
+                .read(
+                        new LocalMember(
+                                settings,
+                                Optional.empty(),
+                                Optional.empty(),
+                                Optional.empty(),
+                                Optional.empty(),
+                                Optional.empty()),
+                        member.clientUrl());
     }
 
     private static Process start(EtcdProcess member, Path data, String initialCluster) throws IOException {
         List<String> command = new ArrayList<>(member.command());
         command.addAll(List.of("--data-dir=" + data, "--initial-cluster=" + initialCluster));
-        return new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.DISCARD).start();
+        return new ProcessBuilder(command)
+                .redirectErrorStream(true)
+                .redirectOutput(ProcessBuilder.Redirect.DISCARD)
+                .start();
     }
 
     @Test
@@ -68,8 +84,12 @@ final class BlankDataIT {
             assertTrue(isBlank(fresh), "after a failed start");
             Process waiting = start(member, fresh, withPeer);
             try {
-                Await.until("the initial members are stored", TIMEOUT,
-                        () -> readMembers(member, fresh, withPeer).filter(StoredCluster::blank).isPresent());
+                Await.until(
+                        "the initial members are stored",
+                        TIMEOUT,
+                        () -> readMembers(member, fresh, withPeer)
+                                .filter(StoredCluster::blank)
+                                .isPresent());
             } finally {
                 waiting.destroyForcibly().waitFor();
             }
@@ -79,7 +99,10 @@ final class BlankDataIT {
 
     @Test
     void isBlank_restoredWal_isFalse(@TempDir Path data) {
-        new WalWriter(data.resolve("member/wal")).confChange(1, 1, 0, 7, "{}").snapshot(1, 1).save(0);
+        new WalWriter(data.resolve("member/wal"))
+                .confChange(1, 1, 0, 7, "{}")
+                .snapshot(1, 1)
+                .save(0);
 
         assertFalse(isBlank(data));
     }

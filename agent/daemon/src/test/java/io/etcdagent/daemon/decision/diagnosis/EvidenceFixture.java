@@ -1,10 +1,9 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.decision.assessment.RebuildSource;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
@@ -138,7 +137,10 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                segments > 0 ? PRESENT : LocalData.NONE, false, false, false);
+                segments > 0 ? PRESENT : LocalData.NONE,
+                false,
+                false,
+                false);
     }
 
     static DiskEvidence diskWithoutData(DirectoryState state) {
@@ -187,7 +189,10 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                lastIndex > 0 ? PRESENT : LocalData.NONE, false, false, false));
+                lastIndex > 0 ? PRESENT : LocalData.NONE,
+                false,
+                false,
+                false));
     }
 
     public EvidenceFixture uniqueWrites(UniqueWrites.Level level) {
@@ -209,14 +214,30 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                PRESENT, false, true, false));
+                PRESENT,
+                false,
+                true,
+                false));
     }
 
     /** Gives m1 the files of a start that has ended before the first election. */
     EvidenceFixture blankData(LocalData data) {
-        return disk(new DiskEvidence(DATA, DirectoryState.NOT_EMPTY, DATA.resolve("member/wal"), data.isAbsent() ? 0 : 1, true,
-                OptionalLong.empty(), OptionalLong.of(AMPLE_FREE_BYTES), Optional.empty(), Optional.empty(),
-                OptionalLong.empty(), Optional.empty(), data, false, false, true));
+        return disk(new DiskEvidence(
+                DATA,
+                DirectoryState.NOT_EMPTY,
+                DATA.resolve("member/wal"),
+                data.isAbsent() ? 0 : 1,
+                true,
+                OptionalLong.empty(),
+                OptionalLong.of(AMPLE_FREE_BYTES),
+                Optional.empty(),
+                Optional.empty(),
+                OptionalLong.empty(),
+                Optional.empty(),
+                data,
+                false,
+                false,
+                true));
     }
 
     EvidenceFixture rebuildSource(RebuildSource source) {

@@ -331,12 +331,17 @@ final class FailureMatcherTest {
                     fixture.cluster(FailureMatcherTest::loseQuorum);
                 }
                 Evidence evidence = fixture.disk(diskWithoutData(state)).evidence();
-DiagnosisReport diagnosis = FailureMatcher.of(evidence);
+                DiagnosisReport diagnosis = FailureMatcher.of(evidence);
 
-// Only what systemd or etcd has stated goes first.
-FindingView wiped = diagnosis.findings().stream().dropWhile(finding -> finding.is(DiagnosisId.UNIT_SETUP_FAILED) || finding.is(SETTINGS_REJECTED)).findFirst().orElseThrow();
-assertEquals(WIPED.wireName(), wiped.id(), diagnosis::toString); assertEquals(RecoveryAdvice.RECOMMENDED, wiped.recovery());
-assertTrue(FailureMatcher.assess(evidence, true).cause().endsWith("The data of m1 is missing."));
+                // Only what systemd or etcd has stated goes first.
+                FindingView wiped = diagnosis.findings().stream()
+                        .dropWhile(
+                                finding -> finding.is(DiagnosisId.UNIT_SETUP_FAILED) || finding.is(SETTINGS_REJECTED))
+                        .findFirst()
+                        .orElseThrow();
+                assertEquals(WIPED.wireName(), wiped.id(), diagnosis::toString);
+                assertEquals(RecoveryAdvice.RECOMMENDED, wiped.recovery());
+                assertTrue(FailureMatcher.assess(evidence, true).cause().endsWith("The data of m1 is missing."));
                 assertFalse(steps(diagnosis).matches("(?s).*ctl start.*"), diagnosis::toString);
                 assertEquals(quorum, steps(diagnosis).contains("etcd-agentctl recover"), diagnosis::toString);
             }
@@ -403,7 +408,8 @@ assertTrue(FailureMatcher.assess(evidence, true).cause().endsWith("The data of m
             DiagnosisReport diagnosis =
                     FailureMatcher.of(healthy().cluster(obstacle).evidence());
             FindingView inferred = diagnosis.findings().get(cause(diagnosis).is(DiagnosisId.TLS_REJECTED) ? 1 : 0);
-assertTrue(inferred.is(QUORUM_UNKNOWN), diagnosis::toString); assertEquals("etcd-agent --check-config", diagnosis.next().get(0).command());
+            assertTrue(inferred.is(QUORUM_UNKNOWN), diagnosis::toString);
+            assertEquals("etcd-agent --check-config", diagnosis.next().get(0).command());
             assertFalse(steps(diagnosis).matches("(?s).*ctl (join|rebuild|recover).*"), diagnosis::toString);
         }
     }

@@ -6,11 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import io.etcdagent.daemon.decision.diagnosis.FindingExchange.Entry;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;
@@ -121,7 +121,15 @@ class FindingExchangeTest {
         Entry entry = Entry.of(Finding.of(Symptom.CHANGED, MEMBER).withClues(Finding.Clues.of(items)));
 
         assertEquals(
-                List.of("ETCD_NAME", "GOGC", "file:ETCD_KEY_FILE", "unit_User", "unit:", "manifest:", "image:", "binary:"),
+                List.of(
+                        "ETCD_NAME",
+                        "GOGC",
+                        "file:ETCD_KEY_FILE",
+                        "unit_User",
+                        "unit:",
+                        "manifest:",
+                        "image:",
+                        "binary:"),
                 entry.items());
         assertEquals(items, entry.items().stream().map(ConfigItem::parse).toList());
     }

@@ -1,23 +1,20 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import java.util.stream.IntStream;
-import io.etcdagent.daemon.decision.assessment.RebuildSource;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.protocol.Action.Control;
-
-import java.util.Optional;
+import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
-
-import static org.junit.jupiter.api.Assertions.assertEquals;
-
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -72,7 +69,9 @@ final class LongOutageAdviceTest {
                         cluster.unreachable(1, Liveness.ALIVE).removed(2).listAge(Duration.ofHours(1)))
                 .changed(ConfigItem.BINARY);
 
-        assertEquals("Undo that change by reinstalling the former binary", fixture.steps().get(0).purpose());
+        assertEquals(
+                "Undo that change by reinstalling the former binary",
+                fixture.steps().get(0).purpose());
         assertOffersRebuild(true, fixture);
     }
 

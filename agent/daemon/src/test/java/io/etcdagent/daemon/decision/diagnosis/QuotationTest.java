@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.ConfigItem;
-import java.util.stream.Stream;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -10,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
@@ -20,6 +18,7 @@ import io.etcdagent.systemd.Journalctl.Entry;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -261,7 +260,11 @@ final class QuotationTest {
         EvidenceFixture fixture = failed("exit-code", 15)
                 .systemdSays(
                         List.of(command("/bin/true", "no", "code=(null) ; status=0/0")),
-                        FAILED_CONTROL_PROCESS, "Failed to start etcd.", "Starting etcd...", FAILED_CONTROL_PROCESS, "Stopped etcd.");
+                        FAILED_CONTROL_PROCESS,
+                        "Failed to start etcd.",
+                        "Starting etcd...",
+                        FAILED_CONTROL_PROCESS,
+                        "Stopped etcd.");
 
         assertEquals(Optional.empty(), fixture.assess().failure());
     }
@@ -273,7 +276,9 @@ final class QuotationTest {
                 .setting("advertise-client-urls", "https://10.0.0.2:2379")
                 .setting("listen-metrics-urls", "http://10.0.0.2:237");
 
-        assertEquals(List.of(ConfigItem.setting("listen-client-urls")), fixture.assess().settingsInError());
+        assertEquals(
+                List.of(ConfigItem.setting("listen-client-urls")),
+                fixture.assess().settingsInError());
     }
 
     @ParameterizedTest
@@ -285,7 +290,9 @@ final class QuotationTest {
     })
     void steps_deniedAccessAfterChange_dependOnWhatHasChanged(String keys, String expected) {
         List<NextStep> steps = exitedWith("cannot access data directory: permission denied")
-                .changed(Detail.Suspicion.SUSPECT, Stream.of(keys.split(" ")).map(ConfigItem::parse).toList())
+                .changed(
+                        Detail.Suspicion.SUSPECT,
+                        Stream.of(keys.split(" ")).map(ConfigItem::parse).toList())
                 .steps();
 
         assertTrue(steps.get(0).text().startsWith(expected), steps::toString);
@@ -294,7 +301,8 @@ final class QuotationTest {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void steps_lateChangeWithoutOtherCause_undoItOnceEtcdComplains(boolean complains) {
-        EvidenceFixture fixture = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.ACTIVATING, "start", "success", 0, 0))
+        EvidenceFixture fixture = EvidenceFixture.down(
+                        3, EvidenceFixture.unit(ActiveState.ACTIVATING, "start", "success", 0, 0))
                 .changed(Detail.Suspicion.POSSIBLE_REPAIR, List.of(ConfigItem.setting("peer-cert-allowed-cn")));
         if (complains) {
             fixture.cluster(cluster -> cluster.finding(Finding.of(Symptom.REJECTS_CONNECTIONS, ClusterFixture.id(1))));
@@ -306,8 +314,10 @@ final class QuotationTest {
     private static void assertNamedEverywhere(String expected, EvidenceFixture fixture) {
         Assessment state = fixture.assess();
         Detail cause = new Detail.Cause(state.failure().orElseThrow(), state.osError());
-        Detail received = FindingExchange.Entry.of(Finding.of(Symptom.DOWN, ClusterFixture.id(1), cause)).decode(Symptom.DOWN);
-        String elsewhere = Finding.of(Symptom.DOWN, ClusterFixture.id(1), received).describe(state.cluster());
+        Detail received = FindingExchange.Entry.of(Finding.of(Symptom.DOWN, ClusterFixture.id(1), cause))
+                .decode(Symptom.DOWN);
+        String elsewhere =
+                Finding.of(Symptom.DOWN, ClusterFixture.id(1), received).describe(state.cluster());
 
         assertTrue(state.cause().contains(expected), state::cause);
         assertTrue(elsewhere.contains(expected), elsewhere);

@@ -1,17 +1,16 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.daemon.spelling.KubeadmSpelling;
-import io.etcdagent.daemon.etcd.settings.NextStart;
-import java.nio.file.Path;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import static org.junit.jupiter.api.Assertions.assertEquals;
-
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.protocol.NextStep;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -20,23 +19,34 @@ import org.junit.jupiter.params.provider.CsvSource;
 final class UndoAdviceTest {
 
     @ParameterizedTest
-    @CsvSource({"file:ETCD_CERT_FILE, UNREACHABLE, false", "ETCD_MAX_WALS, UNREACHABLE, false", "unit:, UNREACHABLE, true", "unit:, PACKET_LOSS, false", "file:ETCD_CERT_FILE, CERTIFICATE_REJECTED, true"})
+    @CsvSource({
+        "file:ETCD_CERT_FILE, UNREACHABLE, false",
+        "ETCD_MAX_WALS, UNREACHABLE, false",
+        "unit:, UNREACHABLE, true",
+        "unit:, PACKET_LOSS, false",
+        "file:ETCD_CERT_FILE, CERTIFICATE_REJECTED, true"
+    })
     void plan_connectionsFail_undoesOnlyRelatedChange(String item, Symptom symptom, boolean undone) {
-        List<NextStep> steps = EvidenceFixture.of(3).cluster(cluster -> cluster.peerFails(symptom, 2, 3)).changed(ConfigItem.parse(item)).steps();
+        List<NextStep> steps = EvidenceFixture.of(3)
+                .cluster(cluster -> cluster.peerFails(symptom, 2, 3))
+                .changed(ConfigItem.parse(item))
+                .steps();
 
         assertEquals(undone, steps.get(0).purpose().startsWith("Undo"), steps::toString);
     }
 
-
     @ParameterizedTest
     @CsvSource({"data-dir, true", "wal-dir, true", "max-wals, false"})
     void plan_writesLostAfterChange_offersFormerDirectoryBeforeAcceptance(String flag, boolean offered) {
-        List<NextStep> steps = EvidenceFixture.of(3).cluster(cluster -> cluster.lostWrites("Writes were lost.")).changed(ConfigItem.setting(flag)).steps();
+        List<NextStep> steps = EvidenceFixture.of(3)
+                .cluster(cluster -> cluster.lostWrites("Writes were lost."))
+                .changed(ConfigItem.setting(flag))
+                .steps();
 
         assertEquals(offered, steps.get(0).purpose().startsWith("The former directory"), steps::toString);
-        assertEquals("etcd-agentctl accept-rollback", steps.get(steps.size() - 1).command());
+        assertEquals(
+                "etcd-agentctl accept-rollback", steps.get(steps.size() - 1).command());
     }
-
 
     @ParameterizedTest
     @CsvSource({
@@ -45,8 +55,8 @@ final class UndoAdviceTest {
         "unit:, open /var/lib/etcd/member/snap/db: permission denied, true",
         "file:ETCD_DATA_DIR, open /var/lib/etcd/member/snap/db: permission denied, true",
         "file:ETCD_CERT_FILE, bind: address already in use, false",
-"ETCD_MAX_WALS, bind: address already in use, false",
-"ETCD_MAX_WALS, input/output error, false",
+        "ETCD_MAX_WALS, bind: address already in use, false",
+        "ETCD_MAX_WALS, input/output error, false",
         "file:ETCD_PEER_KEY_FILE, input/output error, false",
         "ETCD_LISTEN_PEER_URLS, bind: address already in use, true",
         "file:ETCD_CERT_FILE, tls: private key does not match public key, true"
@@ -106,7 +116,8 @@ final class UndoAdviceTest {
             Suspicion suspicion, String items, boolean restorable, boolean restored) {
         List<NextStep> steps = EvidenceFixture.crashLooping(3, 1)
                 .disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY))
-                .staticPod(new NextStart.Pod(KubeadmSpelling.MANIFEST, "", "", Path.of("/last-good.yaml"), List.of(), restorable))
+                .staticPod(new NextStart.Pod(
+                        KubeadmSpelling.MANIFEST, "", "", Path.of("/last-good.yaml"), List.of(), restorable))
                 .changed(
                         suspicion,
                         Stream.of(items.split(" ")).map(ConfigItem::parse).toList())

@@ -1,10 +1,5 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import java.util.stream.Collectors;
-import io.etcdagent.daemon.observation.cluster.ConfigItem;
-import io.etcdagent.daemon.host.systemd.ServiceResult;
-import io.etcdagent.daemon.host.systemd.UnitState;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
@@ -13,9 +8,12 @@ import io.etcdagent.daemon.etcd.settings.EtcdCommand;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.observation.cluster.Finding;
@@ -33,6 +31,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -181,13 +180,22 @@ final class ChangeTrackerTest {
     void check_memberServesButStartNeverCompletes_isNoGoodSetup(long mainPid, boolean shownAtOnce) throws IOException {
         unitFiles = List.of(Files.writeString(directory.resolve("type.conf"), "[Service]\nType=forking\n"));
         UnitState starting = new UnitState(
-                ActiveState.ACTIVATING, "start", Optional.of("new"), Optional.empty(), mainPid, ServiceResult.SUCCESS, 0, 0);
+                ActiveState.ACTIVATING,
+                "start",
+                Optional.of("new"),
+                Optional.empty(),
+                mainPid,
+                ServiceResult.SUCCESS,
+                0,
+                0);
         for (int minute = 0; minute < 3; minute++) {
             assertEquals(shownAtOnce, tracker.check(WELL, starting, false, true).isPresent());
             nanos.addAndGet(ChangeTracker.PROBATION.toNanos() + 1);
         }
 
-        assertEquals(List.of(unitFiles.get(0) + " was added. That changes the unit's Type=."), check(DOWN, ActiveState.FAILED));
+        assertEquals(
+                List.of(unitFiles.get(0) + " was added. That changes the unit's Type=."),
+                check(DOWN, ActiveState.FAILED));
     }
 
     private Path workWithManifest(String text, String image) {

@@ -58,7 +58,11 @@ class HeadlineTest {
 
     @Test
     void headline_peerTlsFailure_precedesMixedVersions() {
-        ClusterView view = ClusterFixture.of(3).learner(4).version(2, "3.5.0").peerFails(Symptom.CA_NOT_RELOADED, 3).cluster();
+        ClusterView view = ClusterFixture.of(3)
+                .learner(4)
+                .version(2, "3.5.0")
+                .peerFails(Symptom.CA_NOT_RELOADED, 3)
+                .cluster();
 
         assertHeadline(view.findings().get(0).describeWithSource(view), view);
     }

@@ -1,38 +1,37 @@
 package io.etcdagent.daemon.observation.monitor;
 
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-
-import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.daemon.observation.cluster.ConfigItem;
-import org.junit.jupiter.params.provider.CsvSource;
-import io.etcdagent.daemon.observation.cluster.Detail;
-import io.etcdagent.protocol.DiagnosisId;
-import java.time.Duration;
-import org.junit.jupiter.params.provider.EnumSource;
-import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.decision.advice.FindingSteps;
-import java.util.List;
-import io.etcdagent.daemon.observation.cluster.Liveness;
-import java.util.Optional;
-import org.junit.jupiter.params.ParameterizedTest;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
-import io.etcdagent.daemon.observation.cluster.Rejection;
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import org.junit.jupiter.api.Test;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.protocol.Step;
-
-import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import io.etcdagent.daemon.decision.advice.FindingSteps;
+import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Detail;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Rejection;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.monitor.Verdicts.Diagnosis;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.Step;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests which cause leads, which evidence joins it, and what is left out. The local member is m1. */
 class RankedReasonsTest {
-    private static final NodeIdentity NODE = new NodeIdentity("host1", "test", "etcd.service", "systemd", ClusterFixture.SPELLING);
- private static final Finding.Source REPORTED = new Finding.Source(Optional.of(Duration.ofSeconds(4)), false);
+    private static final NodeIdentity NODE =
+            new NodeIdentity("host1", "test", "etcd.service", "systemd", ClusterFixture.SPELLING);
+    private static final Finding.Source REPORTED = new Finding.Source(Optional.of(Duration.ofSeconds(4)), false);
 
     private static Finding connection(Symptom symptom, int from, int to) {
         return Finding.of(symptom, id(from), List.of(id(to)), new Detail.Port(2380, false));
@@ -40,19 +39,21 @@ class RankedReasonsTest {
 
     private static Finding change(int member, String flag) {
         return Finding.of(Symptom.CHANGED, id(member), Detail.Suspicion.SUSPECT)
-                .withClues(new Finding.Clues(List.of(ConfigItem.setting(flag)), List.of("It differs."), Optional.empty()));
+                .withClues(
+                        new Finding.Clues(List.of(ConfigItem.setting(flag)), List.of("It differs."), Optional.empty()));
     }
 
     private static AdditionalReasons diagnosed(DiagnosisId id, boolean suspectsChange) {
-        Diagnosis diagnosis = new Diagnosis(id, Reason.problem(ReasonKind.DIAGNOSIS, "Diagnosed.").about(List.of(id(1).hex())));
+        Diagnosis diagnosis = new Diagnosis(
+                id, Reason.problem(ReasonKind.DIAGNOSIS, "Diagnosed.").about(List.of(id(1).hex())));
         return new AdditionalReasons(Optional.empty(), List.of(), Optional.of(diagnosis), suspectsChange, false);
     }
 
     private static List<Reason> problems(ClusterFixture fixture, AdditionalReasons additional) {
         return new Verdicts(NODE, Duration.ofMinutes(1))
                 .report(fixture.observation(), Duration.ZERO, additional).reasons().stream()
-                .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
-                .toList();
+                        .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
+                        .toList();
     }
 
     private static void assertProblems(List<Reason> problems, String... parts) {
@@ -65,7 +66,8 @@ class RankedReasonsTest {
     @ParameterizedTest
     @EnumSource(names = {"NO_RESPONSE", "UNREACHABLE", "REFUSED", "CERTIFICATE_UNUSABLE"})
     void report_limitAndFailedProbes_showsOnlyTheLimit(Symptom probe) {
-        for (ClusterFixture fixture : List.of(ClusterFixture.of(3), ClusterFixture.of(3).unreachable(3, Liveness.ALIVE))) {
+        for (ClusterFixture fixture :
+                List.of(ClusterFixture.of(3), ClusterFixture.of(3).unreachable(3, Liveness.ALIVE))) {
             fixture.finding(connection(probe, 1, 3))
                     .finding(connection(probe, 2, 3).from(REPORTED))
                     .finding(Finding.of(Symptom.OPEN_FILES, id(3)).from(REPORTED));
@@ -91,9 +93,14 @@ class RankedReasonsTest {
 
     @Test
     void report_peerStatesWhyItRejects_joinsTheCause() {
-        Finding rejection = Finding.of(Symptom.REJECTS_CONNECTIONS, id(1), new Detail.Rejections(9, Rejection.NAME, Optional.of("10.0.0.103")))
+        Finding rejection = Finding.of(
+                        Symptom.REJECTS_CONNECTIONS,
+                        id(1),
+                        new Detail.Rejections(9, Rejection.NAME, Optional.of("10.0.0.103")))
                 .withClues(new Finding.Clues(List.of(), List.of(), Optional.of("rejected connection")));
-        ClusterFixture fixture = ClusterFixture.of(3).disconnected(2, 3, 2).finding(rejection)
+        ClusterFixture fixture = ClusterFixture.of(3)
+                .disconnected(2, 3, 2)
+                .finding(rejection)
                 .finding(connection(Symptom.CERTIFICATE_REJECTED, 3, 1).from(REPORTED));
 
         List<Reason> problems = problems(fixture, AdditionalReasons.NONE);
@@ -107,7 +114,9 @@ class RankedReasonsTest {
         Finding rejection = Finding.of(Symptom.REJECTS_CONNECTIONS, id(1), new Detail.Rejections(9, Rejection.EXPIRED));
 
         assertProblems(problems(ClusterFixture.of(3).finding(rejection), AdditionalReasons.NONE));
-        assertProblems(problems(ClusterFixture.of(3).unreachable(3).finding(rejection), AdditionalReasons.NONE), "m3 is unreachable");
+        assertProblems(
+                problems(ClusterFixture.of(3).unreachable(3).finding(rejection), AdditionalReasons.NONE),
+                "m3 is unreachable");
     }
 
     @Test
@@ -121,8 +130,14 @@ class RankedReasonsTest {
 
     @Test
     void report_tooFewVotersRun_onlyStatedCausePrecedesThat() {
-        ClusterFixture down = ClusterFixture.withFailedLocalMember(3).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(1));
-        ClusterFixture slow = ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3)
+        ClusterFixture down = ClusterFixture.withFailedLocalMember(3)
+                .unreachable(2)
+                .unreachable(3)
+                .listAge(Duration.ofMinutes(1));
+        ClusterFixture slow = ClusterFixture.of(3)
+                .readFails(1)
+                .unreachable(2)
+                .unreachable(3)
                 .finding(Finding.of(Symptom.SLOW_DISK, id(1), new Detail.Millis(300)));
 
         assertProblems(problems(down, diagnosed(DiagnosisId.PORT_IN_USE, false)), "Diagnosed", "no quorum");
@@ -132,7 +147,8 @@ class RankedReasonsTest {
 
     @Test
     void report_runningVotersCannotConnect_leadsWithThat() {
-        ClusterFixture fixture = ClusterFixture.of(3).readFails(1).readFails(2).readFails(3).peerFails(Symptom.UNREACHABLE, 2, 3);
+        ClusterFixture fixture =
+                ClusterFixture.of(3).readFails(1).readFails(2).readFails(3).peerFails(Symptom.UNREACHABLE, 2, 3);
 
         assertProblems(problems(fixture, AdditionalReasons.NONE), "do not get through");
     }
@@ -140,7 +156,11 @@ class RankedReasonsTest {
     @ParameterizedTest
     @CsvSource({"UNREACHABLE, true", "REFUSED, true", "NO_RESPONSE, false"})
     void steps_failedConnection_blameFirewallOnlyWithoutTcp(Symptom symptom, boolean blames) {
-        List<Step> steps = FindingSteps.of(connection(symptom, 1, 3), ClusterFixture.of(3).cluster(), ClusterFixture.SPELLING.supervisor(), Optional.empty());
+        List<Step> steps = FindingSteps.of(
+                connection(symptom, 1, 3),
+                ClusterFixture.of(3).cluster(),
+                ClusterFixture.SPELLING.supervisor(),
+                Optional.empty());
 
         assertEquals(blames, steps.toString().contains("firewall"), steps::toString);
     }

@@ -279,9 +279,15 @@ class VerdictsTest {
         HealthObservation healthy = threeMembers().observation();
         HealthObservation degraded = threeMembers().unreachable(2).observation();
 
-        assertTrue(verdicts.report(healthy, Duration.ofSeconds(40), AdditionalReasons.NONE).node().stale());
-        assertFalse(verdicts.report(degraded, Duration.ofSeconds(40), AdditionalReasons.NONE).node().stale());
-        assertTrue(verdicts.report(degraded, Duration.ofSeconds(61), AdditionalReasons.NONE).node().stale());
+        assertTrue(verdicts.report(healthy, Duration.ofSeconds(40), AdditionalReasons.NONE)
+                .node()
+                .stale());
+        assertFalse(verdicts.report(degraded, Duration.ofSeconds(40), AdditionalReasons.NONE)
+                .node()
+                .stale());
+        assertTrue(verdicts.report(degraded, Duration.ofSeconds(61), AdditionalReasons.NONE)
+                .node()
+                .stale());
     }
 
     @Test
@@ -289,7 +295,9 @@ class VerdictsTest {
         AdditionalReasons additional = new AdditionalReasons(
                 Optional.of(Reason.problem(ReasonKind.MAINTENANCE, "m2 is stopped for maintenance.")),
                 List.of(Reason.problem(ReasonKind.CHECK, "The disk is full.")),
-                Optional.empty(), false, false);
+                Optional.empty(),
+                false,
+                false);
         HealthReport degraded = verdicts.report(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(

@@ -1,19 +1,18 @@
 package io.etcdagent.daemon.observation.network;
 
-import io.etcdagent.daemon.observation.cluster.Liveness;
-import io.etcdagent.daemon.etcd.net.PortState;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.net.Network;
+import io.etcdagent.daemon.etcd.net.PortState;
 import io.etcdagent.daemon.etcd.net.TcpStatistics;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
@@ -127,9 +126,12 @@ final class ConnectionProbeTest {
         unansweredHandshakes = 16;
         ClusterView silent = ClusterFixture.of(2).unreachable(2, Liveness.ALIVE).cluster();
 
-        List<Finding> findings = probe.apply(silent, Optional.empty(), /* onDemand= */ false).findings();
+        List<Finding> findings =
+                probe.apply(silent, Optional.empty(), /* onDemand= */ false).findings();
 
-        assertEquals(List.of(Symptom.UNREACHABLE), findings.stream().map(Finding::symptom).toList());
+        assertEquals(
+                List.of(Symptom.UNREACHABLE),
+                findings.stream().map(Finding::symptom).toList());
     }
 
     @Test

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.operation.member.EtcdctlFactory;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
@@ -39,6 +37,7 @@ import io.etcdagent.daemon.operation.ResumableOperation;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.EtcdctlFactory;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.simulation.operator;
 
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-
 import io.etcdagent.daemon.simulation.etcd.EtcdData;
 import io.etcdagent.daemon.simulation.etcd.EtcdNode;
 import io.etcdagent.daemon.simulation.etcd.ServingCluster;
@@ -282,7 +281,8 @@ public final class SimulatedOperator {
             }
             // A suspended recovery fails, but it has removed its member, so the other hosts have new advice.
             boolean changed = output.outcome() == Outcome.FAILED
-                    ? request(task, OperationKind.RECOVER).isPresent() && !listedMembers().containsAll(membersBefore)
+                    ? request(task, OperationKind.RECOVER).isPresent()
+                            && !listedMembers().containsAll(membersBefore)
                     : output.outcome() != Outcome.REFUSED;
             if (mutating && changed) {
                 recordChange(task);

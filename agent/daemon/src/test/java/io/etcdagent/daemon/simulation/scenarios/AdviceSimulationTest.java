@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
-import io.etcdagent.daemon.simulation.etcd.WriteSet;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -15,6 +13,7 @@ import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.simulation.etcd.EtcdNode;
 import io.etcdagent.daemon.simulation.etcd.NodeSettings;
 import io.etcdagent.daemon.simulation.etcd.Raft;
+import io.etcdagent.daemon.simulation.etcd.WriteSet;
 import io.etcdagent.daemon.simulation.host.Inventory;
 import io.etcdagent.daemon.simulation.host.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.host.SimulatedHost;
@@ -405,7 +404,8 @@ class AdviceSimulationTest {
 
             NextStep first = cluster.run(host, "diagnose", Outcome.SUCCEEDED).get(0);
 
-            assertEquals(List.of("host2", "host3", "host4", "host5"), first.where().hosts(), first::text);
+            assertEquals(
+                    List.of("host2", "host3", "host4", "host5"), first.where().hosts(), first::text);
         });
     }
 
