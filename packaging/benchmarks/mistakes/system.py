@@ -134,7 +134,7 @@ HOST_FAULTS = [
         "etcd is suspended", "systemctl kill -s STOP etcd", "systemctl kill -s CONT etcd",
         r"SIGSTOP|suspended|frozen|\bh[au]ng|stopped by a signal", r"CONT\b|resume|restart", restarts=False,
     ),
-    HostFault("the limit of open files is lowered", f"{LIMIT} --nofile=16:", f"{LIMIT} --nofile=65536:", NO_FILES, "limit", restarts=False),
+    HostFault("the limit of open files is lowered", f"{LIMIT} --nofile=16:", f"{LIMIT} --nofile=4096:", NO_FILES, "limit", restarts=False),
     HostFault(
         "the host has another address", f"{SET_ADDRESS} ${{own}}0/24", f"{SET_ADDRESS} $own/24",
         r"assign requested|address.* (changed|not)|(no|not|new|another)\b.* address|no route|cut off", FIX_NETWORK, restarts=None,

@@ -33,6 +33,16 @@ scenario_evidence_unrelated_change_and_port_in_use() {
         assert layout_debian host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
 }
 
+# The agent adopts the wrong CA along with etcd, and needs the right one again to tell the other hosts.
+scenario_evidence_second_mistake_after_wrong_ca() {
+    local other=/etc/ssl/etcd/ssl/other-ca.pem
+    other_ca && assert install -m 0644 "$ca_directory/other/ca.pem" "$(host_root host3)$other" && assert make_leader host1 &&
+        restart_with host3 "ETCD_TRUSTED_CA_FILE=$other" && mentions host3 'a CA that host3 does not trust' && assert kill_etcd host3 &&
+        assert add_drop_in host3 etcd.service '[Service]' ExecStartPre=/bin/false && undo_setting host3 &&
+        mentions host1 'host3 is down because systemd cannot run etcd' && assert remove_drop_ins host3 etcd.service &&
+        assert restart_etcd_at_once host3 && ends_incident
+}
+
 scenario_evidence_read_only_volume() {
     assert make_leader host1 && assert on_host host3 sh -ec "systemctl stop etcd
             mount --bind -o ro $(data_directory) $(data_directory); systemctl start --no-block etcd" &&

@@ -50,7 +50,8 @@ public final class SelfRestart {
     /** Rereads etcd's settings if they may have changed. Must be called with the unit's state at each health check. */
     public void onUnitState(UnitState state, boolean onDemand) {
         updateConfig(state, onDemand);
-        if (state.mainPid() != 0) {
+        // Files that no etcd runs with are untried, so they replace only those with which the agent is shut out.
+        if (state.mainPid() != 0 || latestView.get().isMajorityFailingTls()) {
             checkConnectionSettings();
         }
     }
