@@ -241,9 +241,10 @@ final class SingleMemberGoldenIT {
             node.agent().terminate();
             node.agent().breakEtcd();
             FileTree.delete(node.agent().stateDirectory());
+            FileTree.delete(node.agent().dataDirectory().resolve("member"));
             node.agent().start();
             cluster.awaitUnitDown(node);
-            cluster.comment("The agent was installed while etcd was down.");
+            cluster.comment("The agent was installed while etcd was down and had no data.");
             cluster.run(node, "restart");
             cluster.verify(
                     text -> text.replace(directory.toString(), "/pki").replace(addresses.address(1), "127.0.0.1"));

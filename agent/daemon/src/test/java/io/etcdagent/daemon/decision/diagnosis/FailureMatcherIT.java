@@ -165,10 +165,10 @@ final class FailureMatcherIT {
 
     private static void assertDiagnosis(ExpectedCause expected, ExpectedOutcome outcome, DiagnosisReport diagnosis) {
         assertFalse(diagnosis.findings().isEmpty(), () -> "no findings: " + diagnosis);
-        // The join scenarios delete the member's data, which the diagnosis reports first.
+        // The join scenarios delete the member's data, which the diagnosis reports first, with any missing quorum.
         FindingView first = diagnosis.findings().get(0);
         FindingView finding = first.is(DiagnosisId.WIPED) && !expected.recoverable()
-                ? diagnosis.findings().get(1)
+                ? diagnosis.findings().get(diagnosis.findings().get(1).is(DiagnosisId.NO_QUORUM) ? 2 : 1)
                 : first;
         assertEquals(expected.id().wireName(), finding.id(), diagnosis::toString);
         assertEquals(expected.recoverable(), finding.recovery() == RecoveryAdvice.RECOMMENDED, finding.id());
