@@ -206,7 +206,8 @@ scenario_incident_connection_leak() {
     done
     run_printed_step host1 && assert grep -qE '4[0-9]{2} .*10\.77\.0\.1\b' <<<"$output" &&
         assert exits_with 1 ctl host3 diagnose && assert output_contains 'PROBLEM open-files' && stop_fault && assert await_idle_cluster &&
-        assert remove_drop_ins host3 etcd.service && assert exits_with 0 ctl host3 restart --settle 0 && ends_incident
+        assert remove_drop_ins host3 etcd.service && assert exits_with 0 ctl host3 restart --settle 0 &&
+        assert await 120 on_host_quietly host3 sh -c '! grep -q scenario.conf /var/lib/etcd-agent/last-good.json' && ends_incident
 }
 
 # etcd-io/etcd#13044, #8268. The connections of host3 leave from an address that its certificate lacks.

@@ -186,7 +186,9 @@ final class HealthScreen {
                 && RemoteSteps.actions(step).stream().allMatch(action -> action.request() == null);
     }
 
-    /** Shows all steps, or only where to read them. A part of a procedure could lack the condition that makes it safe. */
+    /**
+     * Shows all steps, or only where to read them. A part of a procedure could lack the condition that makes it safe.
+     */
     private Section showPlan(RowBudget budget, List<NextStep> steps, String detailCommand) {
         Section plan = budget.section(NoticeLayout.formatNextSteps(steps, columns));
         if (!plan.showWhole()) {

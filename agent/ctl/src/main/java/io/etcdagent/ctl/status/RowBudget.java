@@ -4,7 +4,9 @@ import io.etcdagent.ctl.terminal.Paragraph;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Shares the rows of a screen among sections. Rows go to whichever asks first, regardless of its place on the screen. */
+/**
+ * Shares the rows of a screen among sections. Rows go to whichever asks first, regardless of its place on the screen.
+ */
 final class RowBudget {
 
     private static final String ELLIPSIS = " ...";

@@ -45,7 +45,8 @@ public final class Paragraph {
     }
 
     /**
-     * Breaks the text at spaces. A long word, such as a path, is indented less, and is broken only if that is not enough.
+     * Breaks the text at spaces. A long word, such as a path, is indented less, and is broken only if that is not
+     * enough.
      *
      * @param indent the start of each line but the first
      */

@@ -57,8 +57,8 @@ final class FirstStartRows extends Rows {
     }
 
     /**
-     * Advises a start through systemd, because the agent starts no etcd without data. etcd ignores its initial settings once
-     * it has a WAL, so that is moved aside unless a quorum confirms its cluster ID.
+     * Advises a start through systemd, because the agent starts no etcd without data. etcd ignores its initial settings
+     * once it has a WAL, so that is moved aside unless a quorum confirms its cluster ID.
      */
     private Plan start() {
         boolean confirmed = state.firstStart() == FirstStart.CONFIRMED;
@@ -80,8 +80,8 @@ final class FirstStartRows extends Rows {
     }
 
     /**
-     * Leaves a bootstrap to the operator. Without a quorum, this host may have been reinstalled. With one, the others may
-     * have been restored from a snapshot, whose keys they would never send to a member that bootstraps.
+     * Leaves a bootstrap to the operator. Without a quorum, this host may have been reinstalled. With one, the others
+     * may have been restored from a snapshot, whose keys they would never send to a member that bootstraps.
      */
     private static Plan ifClusterIsNew(Step step) {
         return Plan.of(
@@ -90,7 +90,9 @@ final class FirstStartRows extends Rows {
                 IF_NOT_NEW);
     }
 
-    /** Returns the step that renames the data and starts etcd. It fails on another host, and once etcd has run again. */
+    /**
+     * Returns the step that renames the data and starts etcd. It fails on another host, and once etcd has run again.
+     */
     private Step bootstrapAgain() {
         LocalMember config = state.host().config().orElseThrow();
         Path member = config.settings().dataDirectory().value().resolve("member");
@@ -98,7 +100,7 @@ final class FirstStartRows extends Rows {
         String suffix = ".unused-" + examined;
         List<Action> actions = new ArrayList<>();
         actions.add(KubeadmSpelling.requireHost(state.host().node().host()));
-        actions.add(new Shell("! find " + ShellWords.quote(member) + " -newermt @" + examined + " | grep -q ."));
+        actions.add(new Shell("! find -H " + ShellWords.quote(member) + " -newermt @" + examined + " | grep -q ."));
         Stream.concat(Stream.of(member), config.walDirectory().filter(wal -> !wal.startsWith(member)).stream())
                 .map(path -> new Shell("mv -T " + ShellWords.quote(path) + " " + ShellWords.quote(path + suffix)))
                 .forEach(actions::add);

@@ -61,8 +61,8 @@ abstract class Rows {
     }
 
     /**
-     * Plans the remedy for a symptom, or for a change on the host at the other end, if that could explain it. That host has a
-     * plan of its own, unless it points here.
+     * Plans the remedy for a symptom, or for a change on the host at the other end, if that could explain it. That host
+     * has a plan of its own, unless it points here.
      */
     Plan fix(Finding symptom) {
         Finding finding = target.findings().stream()

@@ -215,7 +215,10 @@ final class UndoPlanner {
         return state.remedy().filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY);
     }
 
-    /** Returns the first step of the fix for etcd's own error as an alternative, because the change may be a coincidence. */
+    /**
+     * Returns the first step of the fix for etcd's own error as an alternative, because the change may be a
+     * coincidence.
+     */
     private List<Step> alternativeFix(Plan otherwise) {
         List<Step> fix = retryRemedy()
                 .map(Remedy::steps)

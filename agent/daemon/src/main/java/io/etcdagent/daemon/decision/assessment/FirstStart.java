@@ -7,8 +7,8 @@ public enum FirstStart {
     /** A quorum lists the member as an initial one that has never joined. */
     CONFIRMED,
     /**
-     * This host has no trace of a cluster, and no member responds. A host that was reinstalled during an outage looks the
-     * same, so only the operator can decide to start etcd.
+     * This host has no trace of a cluster, and no member responds. A host that was reinstalled during an outage looks
+     * the same, so only the operator can decide to start etcd.
      */
     PRESUMED
 }

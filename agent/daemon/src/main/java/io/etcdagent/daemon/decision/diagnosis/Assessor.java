@@ -105,7 +105,9 @@ final class Assessor {
                 .or(() -> matches.stream().findFirst());
     }
 
-    /** Describes the cause, and that the data is missing too. Fixing the cause alone would let etcd start without it. */
+    /**
+     * Describes the cause, and that the data is missing too. Fixing the cause alone would let etcd start without it.
+     */
     private String describe(Match cause) {
         return Stream.concat(
                         Stream.of(cause),

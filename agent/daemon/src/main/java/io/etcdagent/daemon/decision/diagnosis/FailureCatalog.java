@@ -57,8 +57,8 @@ import java.util.stream.Stream;
  * {@link InvocationLog}), so an error needs no entry if quoting its log line is sufficient. {@link Failure} documents
  * the parts of an entry. The test resource {@code log-samples.txt} contains matching lines from each etcd version.
  *
- * <p>The order matters: a log line belongs to the first entry that matches it, and the first of several failures of equal
- * {@link Rank} is reported as the cause.
+ * <p>The order matters: a log line belongs to the first entry that matches it, and the first of several failures of
+ * equal {@link Rank} is reported as the cause.
  */
 final class FailureCatalog {
 

@@ -178,8 +178,9 @@ final class FailureMatcher {
     }
 
     /**
-     * Returns whether a failure cannot be why the member does not serve. A warning of etcd does not stop its unit. A member that has lost its data tries to bootstrap, and
-     * its objections to the initial settings end with its replacement.
+     * Returns whether a failure cannot be why the member does not serve. A warning of etcd does not stop its unit. A
+     * member that has lost its data tries to bootstrap, and its objections to the initial settings end with its
+     * replacement.
      */
     private static boolean isSecondary(Match candidate, List<Match> matches, Evidence evidence) {
         if (candidate.failure().id() == DiagnosisId.NO_QUORUM) {

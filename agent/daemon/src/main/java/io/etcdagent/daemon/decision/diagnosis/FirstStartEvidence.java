@@ -54,7 +54,10 @@ final class FirstStartEvidence {
                         && !cluster.marks().has(member.id()));
     }
 
-    /** Returns whether etcd has been started on a host that knows no cluster, and that is not merely waiting to join one. */
+    /**
+     * Returns whether etcd has been started on a host that knows no cluster, and that is not merely waiting to join
+     * one.
+     */
     private static boolean hasTriedToBootstrap(Evidence evidence) {
         boolean started = evidence.disk().filter(DiskEvidence::databaseExists).isPresent()
                 || evidence.observation()

@@ -130,7 +130,10 @@ public final class ChangeTracker {
         return lastReading.flatMap(Reading::finding).filter(change -> !inMaintenance || change.movesData());
     }
 
-    /** Returns whether the member fails, is bound to because its start cannot complete, or serves after a loss of writes. */
+    /**
+     * Returns whether the member fails, is bound to because its start cannot complete, or serves after a loss of
+     * writes.
+     */
     public static boolean isUnwell(ClusterView view, UnitState unit) {
         return view.isLocalMemberUnwell()
                 || unit.isAwaitingFork()

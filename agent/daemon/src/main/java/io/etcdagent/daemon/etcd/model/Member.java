@@ -70,8 +70,8 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
     }
 
     /**
-     * Returns whether this is an initial member that has never served. It has its name from initial-cluster, and publishes
-     * its client URLs before it serves. etcd permits a bootstrap by the same test (isMemberBootstrapped).
+     * Returns whether this is an initial member that has never served. It has its name from initial-cluster, and
+     * publishes its client URLs before it serves. etcd permits a bootstrap by the same test (isMemberBootstrapped).
      */
     public boolean hasNeverJoined() {
         return isStarted() && clientUrls.isEmpty();

@@ -200,7 +200,7 @@ public record Finding(
         };
     }
 
-    /** Returns its rank, which does not depend on the view's other findings. */
+    /** Returns its rank. The view's findings may still be unsorted. */
     public Rank rank(ClusterView view) {
         if (is(Symptom.Category.FAULT) || explainsAnyOutage(view)) {
             return Rank.of(id(), Rank.Harm.OUTAGE);

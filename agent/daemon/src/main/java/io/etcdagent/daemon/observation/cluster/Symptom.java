@@ -5,8 +5,8 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.WireEnum;
 
 /**
- * What an agent can find wrong with a member. The order decides between findings of the same {@link Rank}. See {@link Finding} for the placeholders of the
- * descriptions.
+ * What an agent can find wrong with a member. The order decides between findings of the same {@link Rank}. See {@link
+ * Finding} for the placeholders of the descriptions.
  */
 public enum Symptom implements WireEnum {
     /** The member does not serve. */

@@ -30,7 +30,7 @@ import java.util.stream.Stream;
  */
 final class RankedReasons {
     /** The order within a rank, which is that in which the planner attends to them. Other kinds come last. */
-    private static final List<ReasonKind> KINDS =
+    private static final List<ReasonKind> KIND_ORDER =
             List.of(ReasonKind.QUORUM, ReasonKind.DIAGNOSIS, ReasonKind.ALARM, ReasonKind.FINDING);
 
     private final ClusterView view;
@@ -84,7 +84,7 @@ final class RankedReasons {
                 .distinct()
                 .sorted(Comparator.comparing(Reason::impact)
                         .thenComparing(this::rank)
-                        .thenComparingLong(reason -> KINDS.stream()
+                        .thenComparingLong(reason -> KIND_ORDER.stream()
                                 .takeWhile(kind -> !reason.is(kind))
                                 .count()))
                 .toList();
@@ -136,7 +136,9 @@ final class RankedReasons {
         List<Finding> evidence = List.of();
         if (!sorted.isEmpty()) {
             Reason cause = sorted.get(0);
-            evidence = ownFirst().filter(finding -> supports(finding, cause)).toList();
+            evidence = findingsLocalFirst()
+                    .filter(finding -> supports(finding, cause))
+                    .toList();
             evidence.stream()
                     .filter(finding -> finding.symptom() != Symptom.REPEATED_WARNING)
                     .findFirst()
@@ -188,7 +190,7 @@ final class RankedReasons {
 
     /** Describes what has changed on each member since it last worked. Only its own host has the values. */
     private List<Reason> describeChanges() {
-        return ownFirst()
+        return findingsLocalFirst()
                 .filter(finding -> finding.symptom() == Symptom.CHANGED)
                 .map(change -> change.isReported()
                         ? describe(change)
@@ -198,12 +200,13 @@ final class RankedReasons {
     }
 
     private List<Member> membersOf(Reason reason) {
-        return reason.memberIds().stream()
-                .flatMap(id -> view.find(MemberId.parse(id)).stream())
+        return view.members().stream()
+                .flatMap(list -> list.members().stream())
+                .filter(member -> reason.memberIds().contains(member.id().hex()))
                 .toList();
     }
 
-    private Stream<Finding> ownFirst() {
+    private Stream<Finding> findingsLocalFirst() {
         return view.findings().stream().sorted(Comparator.comparing(Finding::isReported));
     }
 

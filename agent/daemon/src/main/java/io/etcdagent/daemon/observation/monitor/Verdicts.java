@@ -42,8 +42,8 @@ import java.util.stream.Stream;
 
 /**
  * Derives the verdicts for the cluster, its members and this node from an observation, with the reasons ordered by
- * {@link RankedReasons}. Makes no requests. All verdicts are decided here, and other components contribute through {@link
- * AdditionalReasons}.
+ * {@link RankedReasons}. Makes no requests. All verdicts are decided here, and other components contribute through
+ * {@link AdditionalReasons}.
  */
 public final class Verdicts {
 

@@ -721,9 +721,10 @@ public final class ClusterProbe {
     }
 
     /**
-     * Returns the members in etcd's data, or the list that one of them confirms. The stored list is never cached, because the
-     * data may be replaced before the agent has seen any cluster. If a majority runs and none of it responds, the client URLs
-     * were probably guessed from a wrong endpoint. The list is then used only if the local etcd is known not to be ready.
+     * Returns the members in etcd's data, or the list that one of them confirms. The stored list is never cached,
+     * because the data may be replaced before the agent has seen any cluster. If a majority runs and none of it
+     * responds, the client URLs were probably guessed from a wrong endpoint. The list is then used only if the local
+     * etcd is known not to be ready.
      */
     private Optional<MemberList> queryStoredMembers(
             StoredCluster stored, Optional<UnitState> unit, Map<ProbeTarget, ProbeResponse> responses)

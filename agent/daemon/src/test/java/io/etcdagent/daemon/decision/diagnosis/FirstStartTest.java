@@ -113,7 +113,6 @@ final class FirstStartTest {
                         newMember(FAILED).highWaterMark(2, 9),
                         "a stale list",
                         newMember(FAILED).cluster(cluster -> cluster.listAge(Duration.ofSeconds(1))),
-                        
                         "a log",
                         newMember(FAILED).walEndingAt(9),
                         "a cached list",
@@ -134,7 +133,8 @@ final class FirstStartTest {
     @Test
     void othersWereRestored_isNotStarted() {
         // The fixture's revision is its applied index.
-        EvidenceFixture fixture = newMember(STOPPED).cluster(cluster -> cluster.applied(2, ClusterFixture.COMMIT_INDEX + 1));
+        EvidenceFixture fixture =
+                newMember(STOPPED).cluster(cluster -> cluster.applied(2, ClusterFixture.COMMIT_INDEX + 1));
 
         assertEquals(FirstStart.NO, fixture.assess().firstStart());
         assertFalse(commands(fixture).contains(START));
