@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.advice;
 
+import java.util.stream.Stream;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -215,10 +217,7 @@ final class UndoPlanner {
         return state.remedy().filter(remedy -> state.examined() && remedy.urgency() == Remedy.Urgency.BEFORE_RETRY);
     }
 
-    /**
-     * Returns the first step of the fix for etcd's own error as an alternative, because the change may be a
-     * coincidence.
-     */
+    /** Returns the fix for etcd's own error as an alternative, because the change may be a coincidence. */
     private List<Step> alternativeFix(Plan otherwise) {
         List<Step> fix = retryRemedy()
                 .map(Remedy::steps)
@@ -230,7 +229,10 @@ final class UndoPlanner {
         }
         Step first = (fix.get(0).is(Control.LOG) ? fix.get(0).withPurpose("Read etcd's log") : fix.get(0))
                 .afterClause("If that does not help, or was intended");
-        return List.of(first.optional());
+        // The first step may only inspect what the second one corrects. Another look at the log adds nothing.
+        return Stream.concat(Stream.of(first), fix.stream().skip(1).filter(step -> !step.is(Control.LOG)))
+                .map(Step::optional)
+                .toList();
     }
 
     private Plan undo(Optional<Step> apply) {

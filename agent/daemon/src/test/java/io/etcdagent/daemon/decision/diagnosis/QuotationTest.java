@@ -296,6 +296,7 @@ final class QuotationTest {
                 .steps();
 
         assertTrue(steps.get(0).text().startsWith(expected), steps::toString);
+        assertTrue(NextStep.join(steps).contains("chown"), steps::toString);
     }
 
     @ParameterizedTest
