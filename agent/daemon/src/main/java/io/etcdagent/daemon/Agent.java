@@ -467,7 +467,7 @@ public final class Agent implements AutoCloseable {
                 connections,
                 this::endpoint,
                 this::listenUrls,
-                new EtcdctlFactory(this::settings),
+                new EtcdctlFactory(identity),
                 () -> host.preflight().check(cluster.checkedView()),
                 pendingRestart::check,
                 identity::configuredMember,

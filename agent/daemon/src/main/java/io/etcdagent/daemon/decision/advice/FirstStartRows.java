@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -45,9 +46,7 @@ final class FirstStartRows extends Rows {
                             Control.STOP,
                             Show.PROGRESS));
         }
-        if (state.remedy()
-                .filter(remedy -> remedy.urgency() == Assessment.Remedy.Urgency.BEFORE_RETRY)
-                .isPresent()) {
+        if (hasRemedy(Urgency.BEFORE_RETRY)) {
             return Plan.of(RepairAction.FIX_MANUALLY);
         }
         Step check = Step.here("Check that the peers run, and their URLs, ports and certificates", Control.SETTINGS);

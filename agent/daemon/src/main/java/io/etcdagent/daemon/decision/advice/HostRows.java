@@ -37,9 +37,7 @@ final class HostRows extends Rows {
                 && !(isServing() && otherVoters().isEmpty() && hasAlarm(Alarm.Type.CORRUPT));
     }
 
-    boolean hasRemedy(Urgency urgency) {
-        return state.remedy().filter(remedy -> remedy.urgency() == urgency).isPresent();
-    }
+    
 
     Plan fixHost() {
         return Plan.of(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());

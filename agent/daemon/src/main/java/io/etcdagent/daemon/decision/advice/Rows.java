@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.decision.advice;
 
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
@@ -97,6 +98,10 @@ abstract class Rows {
         return Plan.of(
                 RepairAction.FIX_MANUALLY,
                 Step.here("The cause was not found. etcd may still be starting. To read its log", Control.LOG));
+    }
+
+    boolean hasRemedy(Urgency urgency) {
+        return state.remedy().filter(remedy -> remedy.urgency() == urgency).isPresent();
     }
 
     boolean hasAlarm(Alarm.Type type) {

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation.member;
 
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.protocol.Action.Etcdctl;
@@ -11,13 +13,13 @@ import java.util.function.Supplier;
 /** Builds etcdctl commands with the TLS files that etcd's settings name at the time of the call. */
 public final class EtcdctlFactory {
 
-    private final Supplier<Optional<LocalMember>> settings;
+    private final LocalIdentity identity;
 
-    public EtcdctlFactory(Supplier<Optional<LocalMember>> settings) {
-        this.settings = settings;
+    public EtcdctlFactory(LocalIdentity identity) {
+        this.identity = identity;
     }
 
     Etcdctl create(List<URI> endpoints) {
-        return EtcdctlCommand.of(endpoints, settings.get());
+        return EtcdctlCommand.of(endpoints, identity.settings());
     }
 }

@@ -202,26 +202,15 @@ public final class EvidenceFixture {
 
     /** Gives m1 intact files whose database records the alarm CORRUPT. */
     EvidenceFixture storedCorruptAlarm() {
-        return disk(new DiskEvidence(
-                DATA,
-                DirectoryState.NOT_EMPTY,
-                DATA.resolve("member/wal"),
-                1,
-                true,
-                OptionalLong.empty(),
-                OptionalLong.of(AMPLE_FREE_BYTES),
-                Optional.empty(),
-                Optional.empty(),
-                OptionalLong.empty(),
-                Optional.empty(),
-                PRESENT,
-                false,
-                true,
-                false));
+ return files(PRESENT, /* corruptAlarm= */ true, /* blank= */ false);
     }
 
     /** Gives m1 the files of a start that has ended before the first election. */
     EvidenceFixture blankData(LocalData data) {
+ return files(data, /* corruptAlarm= */ false, /* blank= */ true);
+}
+
+private EvidenceFixture files(LocalData data, boolean corruptAlarm, boolean blank) {
         return disk(new DiskEvidence(
                 DATA,
                 DirectoryState.NOT_EMPTY,
@@ -234,10 +223,7 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                data,
-                false,
-                false,
-                true));
+                data, false, corruptAlarm, blank));
     }
 
     EvidenceFixture rebuildSource(RebuildSource source) {

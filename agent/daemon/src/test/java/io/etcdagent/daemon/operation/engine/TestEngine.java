@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
@@ -95,7 +97,7 @@ public final class TestEngine {
                 connections,
                 fixture::endpoint,
                 List::of,
-                new EtcdctlFactory(Optional::empty),
+                new EtcdctlFactory(new LocalIdentity(Optional::empty, ClusterFixture.of(3)::cluster, EngineFixture.NODE.host())),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),
