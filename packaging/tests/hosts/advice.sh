@@ -365,13 +365,18 @@ only_consent_is_missing() { ! grep -E '^ +FAIL ' <<<"$output" | grep -v loss-acc
 
 # shows_first_screen HOST TEXT: waits until "health" says TEXT, and checks that it fits a terminal and needs no other command.
 shows_first_screen() {
-    await 90 health_mentions "$1" "$2" || fail "health on $1 does not say '$2': $(ctl "$1" health)" || return 1
-    output=$(on_host "$1" env -u COLUMNS etcd-agentctl health 2>&1)
+    await 90 first_screen_mentions "$1" "$2" || fail "health on $1 does not say '$2': $output" || return 1
     log "$1# etcd-agentctl health"$'\n'"$output"
     assert [ "$(wc -l <<<"$output")" -le 24 ] && assert output_lacks 'do not fit' &&
         assert [ -z "$(grep -v '^ *[eE][tT][cC][dD]' <<<"$output" | grep '.\{81\}')" ] && output_lacks diagnose || return 1
     output=$(ctl "$1" health 2>&1)
     return 0
+}
+
+# first_screen_mentions HOST TEXT: at 80 columns, where the summary may leave out more. Stores the screen in $output.
+first_screen_mentions() {
+    output=$(on_host "$1" env -u COLUMNS etcd-agentctl health 2>&1)
+    [[ $(tr -s '\n ' ' ' <<<"$output") = *"$2"* ]]
 }
 
 # Prints the last list of steps in $output, one per line.

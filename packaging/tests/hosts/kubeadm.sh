@@ -55,7 +55,8 @@ scenario_kubeadm_undo_is_safe() {
     select_pod_victim && assert await 120 has_saved_manifest "$victim" && assert stop_agent "$victim" && assert misspell_pod_flag "$victim" &&
         assert on_host "$victim" sed -i 's/^\( *- \)etcd$/&\n\1--force-new-cluster/' "$saved" &&
         assert on_host "$victim" grep -q force-new-cluster "$saved" && assert start_agent "$victim" &&
-        mentions "$victim" 'not defined: -snapshot-cuont' && mentions "$victim" 'Changed since' && assert output_lacks last-good-manifest || return 1
+        mentions "$victim" 'not defined: -snapshot-cuont' && mentions "$victim" "Changed on $victim since it last worked" &&
+        assert output_lacks last-good-manifest || return 1
 
     assert on_host "$victim" sh -c 'sed -i /force-new-cluster/d "$1" && systemctl restart etcd-agent' sh "$saved" &&
         mentions "$victim" 'not defined: -snapshot-cuont.*last-good-manifest' || return 1
