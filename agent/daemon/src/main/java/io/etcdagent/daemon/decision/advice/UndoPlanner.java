@@ -186,7 +186,7 @@ final class UndoPlanner {
                             .optional())
                     : plan.or(Step.manual(move).optional()).or(lastResort(otherwise));
         }
-        return plan.or(alternativeFix(otherwise)).or(lastResort(otherwise));
+        return plan.or(alternativeFix(plan.steps().get(0), otherwise)).or(lastResort(otherwise));
     }
 
     /** Returns the steps that replace the member or rebuild the cluster. Each keeps the condition that guards it. */
@@ -218,13 +218,14 @@ final class UndoPlanner {
     }
 
     /** Returns the fix for etcd's own error as an alternative, because the change may be a coincidence. */
-    private List<Step> alternativeFix(Plan otherwise) {
+    private List<Step> alternativeFix(Step undo, Plan otherwise) {
         List<Step> fix = retryRemedy()
                 .map(Remedy::steps)
                 .orElse(otherwise.steps().stream()
                         .limit(otherwise.action() == RepairAction.FIX_MANUALLY ? 1 : 0)
                         .toList());
-        if (fix.isEmpty()) {
+        // For an invalid manifest, the fix is the undoing itself.
+        if (fix.isEmpty() || (!undo.actions().isEmpty() && undo.actions().equals(fix.get(0).actions()))) {
             return List.of();
         }
         Step first = (fix.get(0).is(Control.LOG) ? fix.get(0).withPurpose("Read etcd's log") : fix.get(0))

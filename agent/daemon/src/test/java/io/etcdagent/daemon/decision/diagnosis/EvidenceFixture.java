@@ -289,9 +289,9 @@ private EvidenceFixture files(LocalData data, boolean corruptAlarm, boolean blan
         return this;
     }
 
-    EvidenceFixture staticPod(NextStart.Pod pod) {
+    EvidenceFixture staticPod(NextStart.Pod pod, PreflightFinding... findings) {
         spelling = new KubeadmSpelling("host1");
-        preflight = new PreflightReport(List.of(), Optional.empty(), Optional.of(pod));
+        preflight = new PreflightReport(List.of(findings), Optional.empty(), Optional.of(pod));
         return this;
     }
 

@@ -1,5 +1,11 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.steps.Steps;
+import org.junit.jupiter.api.Test;
+
+import io.etcdagent.protocol.Step;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -124,5 +130,22 @@ final class UndoAdviceTest {
                 .steps();
 
         assertTrue(steps.get(0).text().contains(restored ? "/last-good.yaml" : "data's location"), steps::toString);
+    }
+
+    @Test
+    void plan_invalidManifest_restoresItOnce() {
+        NextStart.Pod pod =
+                new NextStart.Pod(KubeadmSpelling.MANIFEST, "", "", Path.of("/last-good.yaml"), List.of(), true);
+        EvidenceFixture fixture = EvidenceFixture.crashLooping(3, 1).changed(ConfigItem.setting("max-wals"));
+        Step restore = Steps.restoreManifest(pod, fixture.evidence().node().host(), false);
+
+        List<NextStep> steps = fixture.staticPod(
+                        pod, new PreflightFinding(PreflightFinding.Kind.SETTINGS_REJECTED, "Invalid.", List.of(restore)))
+                .steps();
+
+        assertEquals(
+                1,
+                steps.stream().filter(step -> step.text().contains("/last-good.yaml")).count(),
+                steps::toString);
     }
 }
