@@ -39,10 +39,11 @@ final class FirstStartRows extends Rows {
         }
         if (state.settingsInError().contains(ConfigItem.setting("initial-cluster-token"))) {
             // A running member could still find a quorum, so its data is judged again once it has stopped.
+            // The step names no other host, because their members may serve.
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
                     Step.here(
-                            "Then, once on each host that has stored an old ID, stop etcd and ask again",
+                            "Then, if this etcd was first started with other values, stop it and ask again",
                             Control.STOP,
                             Show.PROGRESS));
         }
