@@ -316,7 +316,10 @@ final class Assessor {
             Step stop = Step.here("To let a new member use etcd's new peer URL", Control.STOP);
             return Optional.of(new Remedy(List.of(stop), Urgency.BLOCKING));
         }
+        // No value of ETCD_INITIAL_CLUSTER lets a host join that has not been added.
+        boolean unlisted = membership == Membership.NONE || membership == Membership.REMOVED;
         return matches.stream()
+                .filter(match -> !(unlisted && match.failure().id() == DiagnosisId.INITIAL_CLUSTER_MISMATCH))
                 .flatMap(match -> {
                     Failure failure = match.failure();
                     List<Step> steps = failure.advice().stream()

@@ -201,6 +201,17 @@ final class FirstStartTest {
     }
 
     @Test
+    void hostWasNeverAdded_isJoined() {
+        EvidenceFixture fixture = withoutData(FAILED)
+                .cluster(cluster -> cluster.local(Optional.empty()))
+                .setting("name", "m4")
+                .setting("initial-advertise-peer-urls", "http://127.0.0.4:2380")
+                .withLog("error validating peerURLs x: member count is unequal");
+
+        assertTrue(commands(fixture).get(0).startsWith("etcd-agentctl join"), fixture.steps()::toString);
+    }
+
+    @Test
     void invalidCertificate_isFixedFirst() {
         EvidenceFixture fixture = newCluster(WAITING)
                 .preflight(PreflightFinding.Kind.INVALID_CERTIFICATE)
