@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.protocol.DiagnosisId;
+
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
@@ -64,12 +66,25 @@ final class FirstStartEvidence {
                         .unit()
                         .filter(unit -> unit.exitStatus() != 0)
                         .isPresent();
-        boolean joining = evidence.cluster().missingInitialPeers().isEmpty()
-                && evidence.localConfig()
-                        .flatMap(config -> config.settings().get("initial-cluster-state"))
-                        .filter(state -> state.value().equals("existing"))
-                        .isPresent();
+        boolean joining = evidence.cluster().missingInitialPeers().isEmpty() && isSetToJoin(evidence);
         return evidence.cluster().members().isEmpty() && started && !joining;
+    }
+
+    private static boolean isSetToJoin(Evidence evidence) {
+        return evidence.localConfig()
+                .flatMap(config -> config.settings().get("initial-cluster-state"))
+                .filter(state -> state.value().equals("existing"))
+                .isPresent();
+    }
+
+    /**
+     * Returns what a logged failure means for this host. A new cluster reports version 3.0 until all of its members
+     * have started, so one of them that tries to join it instead finds it incompatible.
+     */
+    static DiagnosisId interpret(DiagnosisId logged, Evidence evidence) {
+        return logged == DiagnosisId.VERSION_TOO_OLD && isSetToJoin(evidence) && judge(evidence) != FirstStart.NO
+                ? DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE
+                : logged;
     }
 
     private static boolean hasNoHistory(Evidence evidence) {

@@ -380,7 +380,7 @@ public record Finding(
             case PEER_URL_NOT_IN_INITIAL_CLUSTER -> "its peer URL is not in initial-cluster";
             case INITIAL_CLUSTER_MISMATCH -> "its initial-cluster does not match the member list";
             case PEER_URL_MISMATCH -> "a peer URL in its settings differs from the member list";
-            case BOOTSTRAP_PEERS_UNREACHABLE -> "it cannot reach a peer to join";
+            case BOOTSTRAP_PEERS_UNREACHABLE -> "it finds no cluster that it can join";
             case HOST_NOT_FOUND -> "a host name does not resolve";
             case VERSION_TOO_OLD, V2_LEFTOVERS, REMOVAL_APPLIED_TWICE -> "its version of etcd cannot use its data";
             case QUORUM_UNKNOWN -> "its agent cannot query it";

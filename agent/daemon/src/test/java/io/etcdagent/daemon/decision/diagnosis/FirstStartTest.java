@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
+import io.etcdagent.protocol.DiagnosisId;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -191,8 +195,18 @@ final class FirstStartTest {
     }
 
     @Test
-    void stateIsExisting_namesThatSetting() {
-        EvidenceFixture fixture = newMember(FAILED).withLog("cannot fetch cluster info from peer urls");
+    void versionIsTooOld_isNotBlamedOnTheState() {
+        for (EvidenceFixture fixture : List.of(
+                newMember(FAILED).withLog("cluster cannot be downgraded"),
+                EvidenceFixture.down(3, FAILED).setting("initial-cluster-state", "existing").withLog("cluster cannot be downgraded"))) {
+            assertEquals(Optional.of(DiagnosisId.VERSION_TOO_OLD), fixture.assess().failure());
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"cannot fetch cluster info from peer urls", "incompatible with current running cluster"})
+    void stateIsExisting_namesThatSetting(String error) {
+        EvidenceFixture fixture = newMember(FAILED).setting("initial-cluster-state", "existing").withLog(error);
 
         assertEquals(
                 List.of(ConfigItem.setting("initial-cluster-state")),
