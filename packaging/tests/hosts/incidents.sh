@@ -300,12 +300,20 @@ etcd_pid() { ip netns pids "ea-$run_id-$1" | xargs ps -o pid=,comm= -p | awk '$2
 # limit_files HOST COUNT: etcd reserves 150 descriptors for itself.
 limit_files() { on_host "$1" setpriv --reuid etcd --regid etcd --clear-groups prlimit --pid "$(main_pid "$1" etcd)" --nofile="$2:"; }
 
-# hold_connections HOST COUNT: opens connections to the client port, and never closes them.
+# hold_connections HOST COUNT: opens connections to the client port, and never closes them. Each makes a request, because
+# etcd closes a connection without a handshake (etcd-io/etcd#22130). Those beyond etcd's limit keep waiting for theirs.
 hold_connections() {
     exec ip netns exec "$bridge_netns" python3 -c '
-import signal, socket, sys
-held = [socket.create_connection((sys.argv[1], 2379)) for _ in range(int(sys.argv[2]))]
-signal.pause()' "$(host_address "$1")" "$2"
+import signal, socket, ssl, sys
+address, count, directory = sys.argv[1:]
+tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+tls.load_verify_locations(f"{directory}/ca.pem")
+tls.load_cert_chain(f"{directory}/client.pem", f"{directory}/client-key.pem")
+held = [socket.create_connection((address, 2379)) for _ in range(int(count))]
+for index, connection in enumerate(held):
+    held[index] = tls.wrap_socket(connection, server_hostname=address)
+    held[index].sendall(b"GET /version HTTP/1.1\r\nHost: etcd\r\n\r\n")
+signal.pause()' "$(host_address "$1")" "$2" "$ca_directory"
 }
 
 heap_bytes() {
