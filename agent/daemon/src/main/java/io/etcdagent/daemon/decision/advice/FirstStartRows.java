@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.etcd.settings.LocalMember;

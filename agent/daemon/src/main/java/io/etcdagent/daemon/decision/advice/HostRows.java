@@ -37,8 +37,6 @@ final class HostRows extends Rows {
                 && !(isServing() && otherVoters().isEmpty() && hasAlarm(Alarm.Type.CORRUPT));
     }
 
-    
-
     Plan fixHost() {
         return Plan.of(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());
     }

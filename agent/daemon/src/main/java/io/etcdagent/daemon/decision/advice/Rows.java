@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.decision.advice;
 
-import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.advice;
 
-import java.util.stream.Stream;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
@@ -32,6 +30,7 @@ import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * Puts the undoing of a change on this host ahead of a plan. A change is only a suspect, so it gives way to whatever is
@@ -225,7 +224,9 @@ final class UndoPlanner {
                         .limit(otherwise.action() == RepairAction.FIX_MANUALLY ? 1 : 0)
                         .toList());
         // For an invalid manifest, the fix is the undoing itself.
-        if (fix.isEmpty() || (!undo.actions().isEmpty() && undo.actions().equals(fix.get(0).actions()))) {
+        if (fix.isEmpty()
+                || (!undo.actions().isEmpty()
+                        && undo.actions().equals(fix.get(0).actions()))) {
             return List.of();
         }
         Step first = (fix.get(0).is(Control.LOG) ? fix.get(0).withPurpose("Read etcd's log") : fix.get(0))

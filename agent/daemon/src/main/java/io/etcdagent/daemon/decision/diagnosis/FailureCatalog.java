@@ -594,7 +594,8 @@ final class FailureCatalog {
                         .nextStep("For one cluster ID, give all hosts the same token and list", Control.SETTINGS)
                         .build(DO_NOT_MODIFY_QUORUM, NOT_RECOMMENDED);
             case BOOTSTRAP_PEERS_UNREACHABLE ->
-                variant.describe("{member} has ETCD_INITIAL_CLUSTER_STATE=existing, but finds no cluster that it can join.")
+                variant.describe(
+                                "{member} has ETCD_INITIAL_CLUSTER_STATE=existing, but finds no cluster that it can join.")
                         .nextStep("Only if the cluster is new, change that setting to new", Control.SETTINGS)
                         .build(DO_NOT_FORCE, NOT_RECOMMENDED);
             default -> entry;

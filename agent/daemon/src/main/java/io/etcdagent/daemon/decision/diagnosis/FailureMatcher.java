@@ -137,8 +137,7 @@ final class FailureMatcher {
 
     /** Returns the matching failures, cause first. */
     private static List<Match> match(Evidence evidence) {
-        Map<DiagnosisId, String> loggedLines =
-                findFailureLogLines(evidence);
+        Map<DiagnosisId, String> loggedLines = findFailureLogLines(evidence);
         Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(EtcdLog::quote);
         List<Match> matches = new ArrayList<>();
 
@@ -369,14 +368,15 @@ final class FailureMatcher {
 
     /** Returns the latest matching log line for each failure. */
     private static Map<DiagnosisId, String> findFailureLogLines(Evidence evidence) {
-InvocationLog invocation = evidence.log().relevantInvocation();
+        InvocationLog invocation = evidence.log().relevantInvocation();
         Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
         Stream.concat(
                         invocation.linesSinceMembershipChange().stream()
                                 .map(line -> FailureCatalog.findLogMatch(line, false)),
                         invocation.exitReport().stream().map(line -> FailureCatalog.findLogMatch(line, true)))
                 .flatMap(Optional::stream)
-                .forEach(match -> loggedLines.put(FirstStartEvidence.interpret(match.failure().id(), evidence), match.quote()));
+                .forEach(match -> loggedLines.put(
+                        FirstStartEvidence.interpret(match.failure().id(), evidence), match.quote()));
         return loggedLines;
     }
 

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.protocol.DiagnosisId;
-
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
@@ -11,6 +9,7 @@ import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.DiagnosisId;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;

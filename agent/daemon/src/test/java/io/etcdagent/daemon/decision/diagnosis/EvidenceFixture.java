@@ -202,15 +202,15 @@ public final class EvidenceFixture {
 
     /** Gives m1 intact files whose database records the alarm CORRUPT. */
     EvidenceFixture storedCorruptAlarm() {
- return files(PRESENT, /* corruptAlarm= */ true, /* blank= */ false);
+        return files(PRESENT, /* corruptAlarm= */ true, /* blank= */ false);
     }
 
     /** Gives m1 the files of a start that has ended before the first election. */
     EvidenceFixture blankData(LocalData data) {
- return files(data, /* corruptAlarm= */ false, /* blank= */ true);
-}
+        return files(data, /* corruptAlarm= */ false, /* blank= */ true);
+    }
 
-private EvidenceFixture files(LocalData data, boolean corruptAlarm, boolean blank) {
+    private EvidenceFixture files(LocalData data, boolean corruptAlarm, boolean blank) {
         return disk(new DiskEvidence(
                 DATA,
                 DirectoryState.NOT_EMPTY,
@@ -223,7 +223,10 @@ private EvidenceFixture files(LocalData data, boolean corruptAlarm, boolean blan
                 Optional.empty(),
                 OptionalLong.empty(),
                 Optional.empty(),
-                data, false, corruptAlarm, blank));
+                data,
+                false,
+                corruptAlarm,
+                blank));
     }
 
     EvidenceFixture rebuildSource(RebuildSource source) {

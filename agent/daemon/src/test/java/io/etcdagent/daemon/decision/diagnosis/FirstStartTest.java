@@ -1,9 +1,5 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.protocol.DiagnosisId;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -22,6 +18,7 @@ import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
 import java.util.List;
@@ -29,6 +26,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests how a first start is told from a loss of data, and what is advised for it. */
 final class FirstStartTest {
@@ -198,15 +197,19 @@ final class FirstStartTest {
     void versionIsTooOld_isNotBlamedOnTheState() {
         for (EvidenceFixture fixture : List.of(
                 newMember(FAILED).withLog("cluster cannot be downgraded"),
-                EvidenceFixture.down(3, FAILED).setting("initial-cluster-state", "existing").withLog("cluster cannot be downgraded"))) {
-            assertEquals(Optional.of(DiagnosisId.VERSION_TOO_OLD), fixture.assess().failure());
+                EvidenceFixture.down(3, FAILED)
+                        .setting("initial-cluster-state", "existing")
+                        .withLog("cluster cannot be downgraded"))) {
+            assertEquals(
+                    Optional.of(DiagnosisId.VERSION_TOO_OLD), fixture.assess().failure());
         }
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"cannot fetch cluster info from peer urls", "incompatible with current running cluster"})
     void stateIsExisting_namesThatSetting(String error) {
-        EvidenceFixture fixture = newMember(FAILED).setting("initial-cluster-state", "existing").withLog(error);
+        EvidenceFixture fixture =
+                newMember(FAILED).setting("initial-cluster-state", "existing").withLog(error);
 
         assertEquals(
                 List.of(ConfigItem.setting("initial-cluster-state")),
@@ -217,9 +220,7 @@ final class FirstStartTest {
     @Test
     void hostWasNeverAdded_isJoined() {
         EvidenceFixture fixture = withoutData(FAILED)
-                .cluster(cluster -> cluster.local(Optional.empty()))
-                .setting("name", "m4")
-                .setting("initial-advertise-peer-urls", "http://127.0.0.4:2380")
+                .cluster(cluster -> cluster.removed(1).local(Optional.empty()))
                 .withLog("error validating peerURLs x: member count is unequal");
 
         assertTrue(commands(fixture).get(0).startsWith("etcd-agentctl join"), fixture.steps()::toString);

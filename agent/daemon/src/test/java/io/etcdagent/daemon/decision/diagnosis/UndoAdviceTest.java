@@ -1,24 +1,22 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
-import io.etcdagent.daemon.decision.preflight.PreflightFinding;
-import io.etcdagent.daemon.decision.steps.Steps;
-import org.junit.jupiter.api.Test;
-
-import io.etcdagent.protocol.Step;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Step;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -140,12 +138,15 @@ final class UndoAdviceTest {
         Step restore = Steps.restoreManifest(pod, fixture.evidence().node().host(), false);
 
         List<NextStep> steps = fixture.staticPod(
-                        pod, new PreflightFinding(PreflightFinding.Kind.SETTINGS_REJECTED, "Invalid.", List.of(restore)))
+                        pod,
+                        new PreflightFinding(PreflightFinding.Kind.SETTINGS_REJECTED, "Invalid.", List.of(restore)))
                 .steps();
 
         assertEquals(
                 1,
-                steps.stream().filter(step -> step.text().contains("/last-good.yaml")).count(),
+                steps.stream()
+                        .filter(step -> step.text().contains("/last-good.yaml"))
+                        .count(),
                 steps::toString);
     }
 }

@@ -1,9 +1,8 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.decision.assessment.LocalIdentity;
-
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
@@ -97,7 +96,8 @@ public final class TestEngine {
                 connections,
                 fixture::endpoint,
                 List::of,
-                new EtcdctlFactory(new LocalIdentity(Optional::empty, ClusterFixture.of(3)::cluster, EngineFixture.NODE.host())),
+                new EtcdctlFactory(
+                        new LocalIdentity(Optional::empty, ClusterFixture.of(3)::cluster, EngineFixture.NODE.host())),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),
