@@ -73,7 +73,7 @@ public record UniqueWrites(Level level, String evidence) {
         if (!unused) {
             boolean stopped = host.unit().filter(unit -> unit.mainPid() == 0).isPresent();
             result = data.owner().isForeignTo(target.view())
-                    ? compareWithSource(data, target)
+                    ? compareWithSource(data, own, target)
                     : compareLogs(data, stopped, target);
         }
         // Hosts that have started with etcd's defaults share a cluster ID, but no history.
@@ -84,7 +84,7 @@ public record UniqueWrites(Level level, String evidence) {
     }
 
     /** Compares another cluster's data with the target. Only the record of a rebuild links their positions. */
-    private static UniqueWrites compareWithSource(DataContents data, Target target) {
+    private static UniqueWrites compareWithSource(DataContents data, ClusterView own, Target target) {
         String clusterId = data.owner().cluster().orElseThrow().hex();
         RebuildRecord source = target.rebuild().orElse(null);
         long revision = data.database().map(Database::revision).orElse(0L);
@@ -100,7 +100,10 @@ public record UniqueWrites(Level level, String evidence) {
                     + source.revision() + ")");
         }
         // Hosts that come back without their data bootstrap the old cluster ID again, and count from the beginning.
-        if (revision < source.revision() && data.log().map(WalWrites::lastIndex).orElse(0L) != source.index()) {
+        if (own.dataLoss().cluster().isPresent()) {
+            return possible("its cluster has lost writes, and may have accepted others in their place");
+        }
+        if (revision < source.revision() && !canReplayTo(source, data)) {
             return possible("its data seems older than the source of the rebuild, but may have another history");
         }
         // The commit index is not synced, so entries beyond it may have been acknowledged too.
@@ -109,6 +112,19 @@ public record UniqueWrites(Level level, String evidence) {
                         .isPresent()
                 ? NONE
                 : possible("its log may be newer than the source of the rebuild");
+    }
+
+    /**
+     * Returns whether the log ends where the source does, and has enough unapplied writes to reach its revision. The
+     * index alone may be a coincidence. A write raises the revision by at most one.
+     */
+    private static boolean canReplayTo(RebuildRecord source, DataContents data) {
+        WalWrites log = data.log().orElse(null);
+        long applied = data.database().map(Database::index).orElse(0L);
+        long revision = Math.max(1, data.database().map(Database::revision).orElse(0L));
+        return log != null
+                && log.lastIndex() == source.index()
+                && revision + log.count(applied, log.lastIndex()) >= source.revision();
     }
 
     private static UniqueWrites compareLogs(DataContents data, boolean stopped, Target target) {

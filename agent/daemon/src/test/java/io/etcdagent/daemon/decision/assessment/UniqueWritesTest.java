@@ -141,6 +141,8 @@ final class UniqueWritesTest {
     @ParameterizedTest
     @CsvSource({
         "2, 20, 5, NONE",
+        "3, 20, 5, NONE",
+        "99, 20, 5, POSSIBLE",
         "9, 30, 5, POSSIBLE",
         "1, 20, 5, CERTAIN",
         "2, 19, 5, POSSIBLE",
@@ -153,6 +155,16 @@ final class UniqueWritesTest {
         assertLevel(POSSIBLE);
         rebuild = Optional.of(new RebuildRecord(ClusterFixture.CLUSTER_ID.hex(), revision, index, source));
         assertLevel(level);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 20", "2, 30", "3, 20"})
+    void survivor_ofClusterThatLostWrites_isNotTrustedAtAnyPosition(long revision, long index) throws IOException {
+        writeWal(OLD_CLUSTER, TERM, 20);
+        rebuild = Optional.of(new RebuildRecord(ClusterFixture.CLUSTER_ID.hex(), revision, index, OLD_CLUSTER.hex()));
+        assertLevel(NONE);
+        cluster.lostWrites("The cluster has lost writes.");
+        assertLevel(POSSIBLE);
     }
 
     @Test
