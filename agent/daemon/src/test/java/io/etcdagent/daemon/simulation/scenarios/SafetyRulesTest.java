@@ -591,7 +591,8 @@ class SafetyRulesTest {
             new Rule(
                     "loss: the data of another cluster may have unique writes",
                     Simulation.DISASTERS,
-                    new Mutation("decision/assessment/UniqueWrites", "? compareWithSource(data, target)", "? NONE")),
+                    new Mutation(
+                            "decision/assessment/UniqueWrites", "? compareWithSource(data, own, target)", "? NONE")),
             new Rule(
                     "loss: an older backup is not suggested for a rebuild",
                     Simulation.DISASTERS,
