@@ -103,28 +103,26 @@ public record UniqueWrites(Level level, String evidence) {
         if (own.dataLoss().cluster().isPresent()) {
             return possible("its cluster has lost writes, and may have accepted others in their place");
         }
-        if (revision < source.revision() && !canReplayTo(source, data)) {
+        WalWrites log = data.log().orElse(null);
+        if (log != null && !canReplayTo(source, data, log)) {
             return possible("its data seems older than the source of the rebuild, but may have another history");
         }
         // The commit index is not synced, so entries beyond it may have been acknowledged too.
-        return data.log()
-                        .filter(log -> log.count(source.index(), log.lastIndex()) == 0)
-                        .isPresent()
+        return log != null && log.count(source.index(), log.lastIndex()) == 0
                 ? NONE
                 : possible("its log may be newer than the source of the rebuild");
     }
 
     /**
-     * Returns whether the log ends where the source does, and has enough unapplied writes to reach its revision. The
-     * index alone may be a coincidence. A write raises the revision by at most one.
+     * Returns whether the data reaches both the index and the revision of the source. Either alone may be a coincidence.
+     * An unapplied write raises the revision by at most one. That is only an upper bound, so such writes count only if
+     * the log ends exactly where the source does.
      */
-    private static boolean canReplayTo(RebuildRecord source, DataContents data) {
-        WalWrites log = data.log().orElse(null);
+    private static boolean canReplayTo(RebuildRecord source, DataContents data, WalWrites log) {
         long applied = data.database().map(Database::index).orElse(0L);
         long revision = Math.max(1, data.database().map(Database::revision).orElse(0L));
-        return log != null
-                && log.lastIndex() == source.index()
-                && revision + log.count(applied, log.lastIndex()) >= source.revision();
+        long unapplied = log.lastIndex() == source.index() ? log.count(applied, log.lastIndex()) : 0;
+        return log.lastIndex() >= source.index() && revision + unapplied >= source.revision();
     }
 
     private static UniqueWrites compareLogs(DataContents data, boolean stopped, Target target) {

@@ -144,6 +144,9 @@ final class UniqueWritesTest {
         "3, 20, 5, NONE",
         "99, 20, 5, POSSIBLE",
         "9, 30, 5, POSSIBLE",
+        "2, 30, 5, POSSIBLE",
+        "2, 21, 5, POSSIBLE",
+        "3, 21, 5, POSSIBLE",
         "1, 20, 5, CERTAIN",
         "2, 19, 5, POSSIBLE",
         "2, 20, 6, POSSIBLE",
@@ -158,7 +161,7 @@ final class UniqueWritesTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"2, 20", "2, 30", "3, 20"})
+    @CsvSource({"2, 20", "3, 20"})
     void survivor_ofClusterThatLostWrites_isNotTrustedAtAnyPosition(long revision, long index) throws IOException {
         writeWal(OLD_CLUSTER, TERM, 20);
         rebuild = Optional.of(new RebuildRecord(ClusterFixture.CLUSTER_ID.hex(), revision, index, OLD_CLUSTER.hex()));
