@@ -62,6 +62,9 @@ import java.util.stream.Stream;
  */
 final class FailureCatalog {
 
+    /** What etcd logs if it tries to join a cluster whose version it does not support. */
+    static final String INCOMPATIBLE_CLUSTER = "incompatible with current running cluster";
+
     private static final String DO_NOT_FORCE =
             "Do not keep restarting etcd, and do not use --force-new-cluster, which would create a separate cluster.";
     private static final String DO_NOT_WIPE =
@@ -374,7 +377,7 @@ final class FailureCatalog {
             failure(DiagnosisId.VERSION_TOO_OLD, FATAL)
                     .logPatterns("invalid downgrade; .*lower than determined cluster version")
                     .logPatterns("cluster cannot be downgraded")
-                    .logPatterns("incompatible with current running cluster")
+                    .logPatterns(INCOMPATIBLE_CLUSTER)
                     .describe("The installed etcd is older than the cluster version.")
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
                     .nextStep(

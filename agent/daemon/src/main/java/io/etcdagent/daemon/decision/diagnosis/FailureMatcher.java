@@ -376,7 +376,7 @@ final class FailureMatcher {
                         invocation.exitReport().stream().map(line -> FailureCatalog.findLogMatch(line, true)))
                 .flatMap(Optional::stream)
                 .forEach(match -> loggedLines.put(
-                        FirstStartEvidence.interpret(match.failure().id(), evidence), match.quote()));
+                        FirstStartEvidence.interpret(match.failure().id(), match.quote(), evidence), match.quote()));
         return loggedLines;
     }
 

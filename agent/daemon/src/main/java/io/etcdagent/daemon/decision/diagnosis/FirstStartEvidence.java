@@ -71,8 +71,7 @@ final class FirstStartEvidence {
 
     private static boolean isSetToJoin(Evidence evidence) {
         return evidence.localConfig()
-                .flatMap(config -> config.settings().get("initial-cluster-state"))
-                .filter(state -> state.value().equals("existing"))
+                .filter(config -> config.settings().isSetToJoin())
                 .isPresent();
     }
 
@@ -80,8 +79,10 @@ final class FirstStartEvidence {
      * Returns what a logged failure means for this host. A new cluster reports version 3.0 until all of its members
      * have started, so one of them that tries to join it instead finds it incompatible.
      */
-    static DiagnosisId interpret(DiagnosisId logged, Evidence evidence) {
-        return logged == DiagnosisId.VERSION_TOO_OLD && isSetToJoin(evidence) && judge(evidence) != FirstStart.NO
+    static DiagnosisId interpret(DiagnosisId logged, String line, Evidence evidence) {
+        return line.contains(FailureCatalog.INCOMPATIBLE_CLUSTER)
+                        && isSetToJoin(evidence)
+                        && judge(evidence) != FirstStart.NO
                 ? DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE
                 : logged;
     }

@@ -298,7 +298,7 @@ final class DataCheck {
     /** Returns whether an operator has added this node to the cluster manually and configured etcd to join. */
     private static boolean isAddedManually(EtcdSettings settings, ClusterView cluster) {
         List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
-        return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
+        return settings.isSetToJoin()
                 && !cluster.isListUnconfirmed()
                 && members(cluster)
                         .anyMatch(member -> !member.isStarted()

@@ -194,6 +194,11 @@ public final class EtcdSettings {
         return values.containsKey(name) && !values.get(name).value().isEmpty();
     }
 
+    /** Returns whether etcd, if it has no data, joins an existing cluster instead of creating one. */
+    public boolean isSetToJoin() {
+        return get("initial-cluster-state").orElseThrow().value().equals("existing");
+    }
+
     /** Returns the effective WAL directory. */
     public SourcedValue<Path> walDirectory() {
         return path("wal-dir").orElseGet(() -> dataDirectory().map(data -> data.resolve("member/wal")));
