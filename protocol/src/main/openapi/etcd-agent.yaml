@@ -284,6 +284,20 @@ paths:
               schema: { $ref: "#/components/schemas/AcceptedRollback" }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/history:
+    get:
+      operationId: history
+      x-role: observe
+      summary: List the incidents that this node has seen, and its operations
+      description: Returns the last 100 incidents and 50 operations. Needs no quorum. Since 0.4.0.
+      responses:
+        "200":
+          description: The history.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/HistoryView" }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/operations:
     get:
       operationId: operations
@@ -1105,6 +1119,7 @@ components:
           type: array
           description: The steps that resolve the reported problems, most useful first.
           items: { $ref: "#/components/schemas/NextStep" }
+        lastIncident: { $ref: "#/components/schemas/LastIncident", description: The last incident that has ended within a day. }
 
     Impact:
       description: |
@@ -1790,6 +1805,55 @@ components:
         `release-and-start` with the old `cluster`, first of the source, which refuses if it has been rebuilt.
       type: string
       x-extensible-enum: [check-join, prepare, commit, release, release-and-start]
+
+    HistoryView:
+      description: Both lists have the latest entry first.
+      type: object
+      required: [host, time, operations, incidents]
+      properties:
+        host: { type: string }
+        time: { type: string, format: date-time, description: "The host's current time, by which a client can align several histories." }
+        operations:
+          type: array
+          items: { $ref: "#/components/schemas/OperationView" }
+        incidents:
+          type: array
+          items: { $ref: "#/components/schemas/Incident" }
+
+    IncidentKind:
+      description: Most severe first. See HISTORY in etcd-agentctl(1).
+      type: string
+      x-extensible-enum: [no-quorum, member-down, pause, degraded, election, agent-down]
+
+    Incident:
+      description: An unplanned event as one agent has seen it, or several in a row with the same cause.
+      type: object
+      required: [kind, members, startedAt, durationMillis, count, cause]
+      properties:
+        kind: { $ref: "#/components/schemas/IncidentKind" }
+        members:
+          type: array
+          description: The names of the members concerned.
+          items: { type: string }
+        startedAt: { type: string, format: date-time }
+        endedAt: { type: string, format: date-time, description: The end of the last occurrence. Absent while it lasts. }
+        durationMillis: { type: integer, format: int64, description: The total of all occurrences. }
+        count: { type: integer, format: int32 }
+        cause: { type: string }
+        diagnosis: { type: string, description: A value of DiagnosisId. Absent if only the symptom is known. }
+
+    LastIncident:
+      description: The most severe of the incidents that have ended within a minute of the latest. See Incident.
+      type: object
+      required: [kind, members, durationMillis, count, ageMillis]
+      properties:
+        kind: { $ref: "#/components/schemas/IncidentKind" }
+        members:
+          type: array
+          items: { type: string }
+        durationMillis: { type: integer, format: int64 }
+        count: { type: integer, format: int32 }
+        ageMillis: { type: integer, format: int64, description: The time since its end. }
 
     OperationsView:
       type: object

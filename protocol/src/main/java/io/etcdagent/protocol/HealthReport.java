@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  *     while the cluster is available
  * @param checks the detailed checks, excluding disabled ones
  * @param next the steps that resolve the reported problems, most useful first
+ * @param lastIncident the last incident that has ended within a day, if any
  */
 @Json
 public record HealthReport(
@@ -33,7 +34,8 @@ public record HealthReport(
         @Nullable RolloutView rollout,
         @Nullable String coordinationWarning,
         List<CheckView> checks,
-        List<NextStep> next) {
+        List<NextStep> next,
+        @Nullable LastIncident lastIncident) {
 
     public HealthReport withReasons(List<Reason> newReasons) {
         return new HealthReport(
@@ -48,7 +50,8 @@ public record HealthReport(
                 rollout,
                 coordinationWarning,
                 checks,
-                next);
+                next,
+                lastIncident);
     }
 
     public HealthReport withSteps(List<CheckView> newChecks, List<NextStep> steps) {
@@ -64,7 +67,8 @@ public record HealthReport(
                 rollout,
                 coordinationWarning,
                 newChecks,
-                steps);
+                steps,
+                lastIncident);
     }
 
     /** Creates a report whose overall verdict is derived from the cluster and node verdicts. */
@@ -88,7 +92,8 @@ public record HealthReport(
                 rollout,
                 null,
                 checks,
-                next);
+                next,
+                null);
     }
 
     /**

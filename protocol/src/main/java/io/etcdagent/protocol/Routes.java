@@ -15,6 +15,7 @@ public final class Routes {
     public static final String UNLOCK = LOCK + "/unlock";
     public static final String GUARD = "/v1/guard";
     public static final String ACCEPT_ROLLBACK = "/v1/rollback/accept";
+    public static final String HISTORY = "/v1/history";
     public static final String OPERATIONS = "/v1/operations";
     public static final String ROLLOUTS = "/v1/rollouts";
     public static final String ROLLOUT = ROLLOUTS + "/current";

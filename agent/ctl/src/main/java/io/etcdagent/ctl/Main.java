@@ -1,5 +1,7 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.ctl.status.HistoryCommand;
+
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_FOOTER_HEADING;
@@ -171,7 +173,7 @@ public final class Main {
         commands.put("members", HealthCommands.MembersCommand::new);
         commands.put("gates", GatesCommand::new);
         commands.put("lock", LockCommands.LockCommand::new);
-        commands.put("operations", OperationCommands.OperationsCommand::new);
+        commands.put("history", HistoryCommand::new);
         commands.put("keys", DataCommands.KeysCommand::new);
         commands.put("get", DataCommands.GetCommand::new);
         commands.put("prefixes", DataCommands.PrefixesCommand::new);
@@ -204,6 +206,7 @@ public final class Main {
         commands.put("completion", CompletionCommand::new);
         commands.put("help", HelpCommand::new);
         commands.put("version", VersionCommand::new);
+        commands.put("operations", HistoryCommand::hidden);
         commands.put("reboot-lock", GuardCommand::commandLine);
         return Collections.unmodifiableMap(commands);
     }

@@ -52,6 +52,7 @@ final class Normalizer implements UnaryOperator<String> {
     }
 
     private void addValueRules() {
+        addRule("(?m)^\\d{4}-\\d\\d-\\d\\d [\\d:]{8}  .{8}  ", "<time>  <duration>  ");
         addRule("\\d{8}-\\d{6}-[0-9a-f]{8}", "<op-id>");
         addRule("\\d{4}-\\d\\d-\\d\\dT[\\d:.]+Z|\\d{8}T\\d{6}Z", "<time>");
         addRule("from \\d+ to \\d{10,}", "from <n> to <n>");
@@ -90,6 +91,9 @@ final class Normalizer implements UnaryOperator<String> {
      * from warnings that etcd logs only on some runs.
      */
     private void addTimingRules() {
+        // Whether a health check has seen a brief fault, and whether a busy machine has stalled the agent.
+        addRule("(?m)^Last incident: .*\\n(    .*\\n)*", "");
+        addRule("(?m)^<time>  <duration>  pause: .*\\n(    .*\\n)*", "");
         addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
         addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
         addRule("(?m)^  <elapsed>  (snapshot +received|bootstrap +staged) .*\\n", "");

@@ -58,7 +58,7 @@ final class OperationCommandsTest extends CtlFixture {
 
         assertEquals(new CtlResult(0, PROGRESS, ""), ctl("restart"));
         assertEquals(6, ctl("restart", "-o", "json").out().lines().count());
-        CtlResult full = ctl("operations", "op-7");
+        CtlResult full = ctl("history", "op-7");
         List.of("by uid 0", "accepted", "arming", "removing").forEach(text -> assertOutContains(text, full));
     }
 
@@ -165,7 +165,7 @@ final class OperationCommandsTest extends CtlFixture {
     @Test
     void everyCommand_notReadOnly_acceptsYes() {
         Pattern readOnly = Pattern.compile(
-                "health|members|gates|diagnose|lock|operations|keys|get|prefixes|watch|leases|users|roles|completion|help|version"
+                "health|members|gates|diagnose|lock|history|keys|get|prefixes|watch|leases|users|roles|completion|help|version"
                         + "|alarms( list)?|backup( list| verify)?|rollout( status| watch| history)?|(db|wal|reboot-lock)( .*)?");
 
         commands()

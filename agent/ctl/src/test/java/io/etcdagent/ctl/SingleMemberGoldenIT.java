@@ -99,11 +99,11 @@ final class SingleMemberGoldenIT {
         try (GoldenCluster cluster = new GoldenCluster(1)) {
             Node node = cluster.node(1);
             cluster.beginTranscript("single-member");
-            cluster.run(node, "operations");
+            cluster.run(node, "history");
             cluster.run(node, "restart");
             cluster.run(node, "restart --allow-outage --settle 0s --reason 'new certificates'");
             cluster.awaitIdle();
-            cluster.run(node, "operations");
+            cluster.run(node, "history");
             cluster.run(node, "accept-rollback");
             cluster.run(node, "accept-rollback", node.agent().name());
             cluster.run(node, "snapshot " + cluster.directory().resolve("etcd.db"));
@@ -123,7 +123,7 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "backup list");
             node.agent().terminate();
             cluster.comment("The agent is stopped.");
-            for (String command : List.of("members", "operations", "backup list")) {
+            for (String command : List.of("members", "history", "backup list")) {
                 cluster.transcript().add("etcd-1", CtlRun.start(node.agent().socket(), command));
             }
             cluster.verify();

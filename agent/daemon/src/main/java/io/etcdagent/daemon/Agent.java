@@ -1,5 +1,8 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.observation.monitor.IncidentHistory;
+import io.etcdagent.daemon.etcd.coordination.SharedState;
+
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
@@ -165,6 +168,7 @@ public final class Agent implements AutoCloseable {
     private final OtherClusterDetector otherClusters;
 
     private final DivergenceDetector divergence;
+    private final IncidentHistory incidents;
     private final NodeMonitor nodeMonitor;
     private final DiskSpaceReports diskSpace;
 
@@ -221,6 +225,7 @@ public final class Agent implements AutoCloseable {
                 members -> cluster.preview(members, rollbacks::publishedLosses),
                 time);
         divergence = new DivergenceDetector(connections, config.stateDirectory(), time);
+        incidents = newIncidentHistory();
         nodeMonitor = newNodeMonitor();
         diskSpace = new DiskSpaceReports(
                 cluster.sharedState(),
@@ -339,6 +344,19 @@ public final class Agent implements AutoCloseable {
     /** Returns the age at which a health observation is considered stale. */
     private Duration maxObservationAge() {
         return config.healthInterval().multipliedBy(3);
+    }
+
+    private IncidentHistory newIncidentHistory() {
+        IncidentHistory history = new IncidentHistory(
+                config.stateDirectory().resolve("incidents.json"),
+                host.identity(),
+                host.unit(),
+                host.bootIdSource(),
+                config.healthInterval(),
+                time);
+        SharedState shared = cluster.sharedState();
+        shared.addPollTask(() -> history.onDisruption(shared.disruption().state()));
+        return history;
     }
 
     private AgentRegistry newRegistry() {
@@ -508,7 +526,7 @@ public final class Agent implements AutoCloseable {
                 services,
                 new OperationCatalog(services, replacement, storage)::specOf,
                 host.bootIdSource(),
-                new OperationHistory(config.stateDirectory().resolve("operations"), time),
+                new OperationHistory(config.stateDirectory().resolve("operations"), Optional.of(incidents), time),
                 counters::trackOperation,
                 time);
     }
@@ -600,6 +618,7 @@ public final class Agent implements AutoCloseable {
                 new OwnAddresses(this::settings, connections, dialer, platform.network(), time),
                 new LinkProbe(platform.network().newHttpClient(host.tls(), time::nanos), host.probeExecutor(), time),
                 new RecentEvents(host.unit()),
+                incidents,
                 nodeMonitor,
                 preflightMonitor,
                 evidence,
@@ -627,6 +646,7 @@ public final class Agent implements AutoCloseable {
                 otherClusters,
                 operations,
                 rollouts,
+                incidents,
                 host.identity().spelling(),
                 maxObservationAge().plus(CALL_TIMEOUT));
     }

@@ -1,5 +1,7 @@
 package io.etcdagent.protocol.client;
 
+import io.etcdagent.protocol.HistoryView;
+
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AlarmsView;
@@ -132,6 +134,11 @@ public final class AgentClient {
     /** Returns the operations on the agent's node, latest first. */
     public OperationsView operations() throws AgentException {
         return get(Routes.OPERATIONS, OperationsView.class);
+    }
+
+    /** Returns the node's operations and incidents. An agent before 0.4.0 responds with the status 404. */
+    public HistoryView history() throws AgentException {
+        return get(Routes.HISTORY, HistoryView.class);
     }
 
     public OperationView operation(String id) throws AgentException {

@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.multihost;
 
+import io.etcdagent.protocol.LastIncident;
+
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.RemoteSteps;
@@ -98,7 +100,11 @@ public final class HealthSummary {
                 base.rollout(),
                 base.coordinationWarning(),
                 summary.mergeChecks(ctl),
-                summary.joinPlans(ctl));
+                summary.joinPlans(ctl),
+                LastIncident.select(reports.values().stream()
+                                .flatMap(report -> Stream.ofNullable(report.lastIncident()))
+                                .toList())
+                        .orElse(null));
     }
 
     /** Returns the problems that only that host can know, or knows best. */

@@ -16,26 +16,42 @@ import java.util.stream.Collectors;
 /** The health reports of several agents, and the failures of those that sent none. Both are in the order of the list. */
 public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentException> failures) {
 
-    /** Asks all agents at once, so that the hosts that are down cost one timeout together. */
+    /** A request to one host. */
+    @FunctionalInterface
+    public interface Query<T> {
+        T send(AgentHost host) throws AgentException;
+    }
+
     public static Survey of(List<AgentHost> hosts) throws InterruptedException {
-        Map<AgentHost, FutureTask<HealthReport>> checks = new LinkedHashMap<>();
+        Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
+        return new Survey(askAll(hosts, AgentHost::checkHealth, failures), failures);
+    }
+
+    /**
+     * Asks all agents at once, so that the hosts that are down cost one timeout together.
+     *
+     * @param failures receives the hosts that are missing from the result
+     */
+    public static <T> Map<AgentHost, T> askAll(
+            List<AgentHost> hosts, Query<T> query, Map<AgentHost, AgentException> failures) throws InterruptedException {
+        Map<AgentHost, FutureTask<T>> requests = new LinkedHashMap<>();
         for (AgentHost host : hosts) {
-            FutureTask<HealthReport> check = new FutureTask<>(host::checkHealth);
-            checks.put(host, check);
-            new Thread(check, "survey").start();
+            FutureTask<T> request = new FutureTask<>(() -> query.send(host));
+            requests.put(host, request);
+            new Thread(request, "survey").start();
         }
-        Survey survey = new Survey(new LinkedHashMap<>(), new LinkedHashMap<>());
-        for (Map.Entry<AgentHost, FutureTask<HealthReport>> check : checks.entrySet()) {
+        Map<AgentHost, T> responses = new LinkedHashMap<>();
+        for (Map.Entry<AgentHost, FutureTask<T>> request : requests.entrySet()) {
             try {
-                survey.reports.put(check.getKey(), check.getValue().get());
+                responses.put(request.getKey(), request.getValue().get());
             } catch (ExecutionException e) {
                 if (!(e.getCause() instanceof AgentException failure)) {
                     throw new IllegalStateException(e);
                 }
-                survey.failures.put(check.getKey(), failure);
+                failures.put(request.getKey(), failure);
             }
         }
-        return survey;
+        return responses;
     }
 
     /** Returns the report of one of the hosts, or throws its failure. */

@@ -10,18 +10,14 @@ import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.RebuildScreen;
 import io.etcdagent.ctl.multihost.RestartAroundCommand;
-import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
-import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
-import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -33,7 +29,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The commands that start, list and cancel operations on the local member, such as {@code restart}. */
+/** The commands that start and cancel operations on the local member, such as {@code restart}. */
 public final class OperationCommands {
 
     private OperationCommands() {}
@@ -388,71 +384,12 @@ public final class OperationCommands {
     }
 
     @Command(
-            name = "operations",
-            description = {
-                "List this node's last 50 operations, or show one",
-                "An ID begins with the date and time of the request, in UTC. With an ID, shows the requester and every"
-                        + " step, including the output of the hook for those who may read it."
-            },
-            footer = {
-                "  etcd-agentctl operations",
-                "  etcd-agentctl operations 20261123-030000-0a1b2c3d",
-                "  etcd-agentctl operations --last-failed"
-            })
-    public static final class OperationsCommand implements Subcommand {
-
-        @Parameters(arity = "0..1", paramLabel = "ID", description = "The operation to show")
-        private @Nullable String id;
-
-        @Option(names = "--last-failed", description = "Show the latest operation that has failed")
-        private boolean lastFailed;
-
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            if (id == null && !lastFailed) {
-                return ctl.print(ctl.agent().operations(), OperationsCommand::format);
-            }
-            OperationView operation = id != null
-                    ? ctl.agent().operation(id)
-                    : findLastFailed(ctl.agent())
-                            .orElseThrow(() -> new CommandException(
-                                    ExitCode.FAILED, Notice.of("None of this node's last operations has failed.")));
-            new OperationRunner(ctl).printInFull(operation);
-            return ExitCode.OK;
-        }
-
-        private static Optional<OperationView> findLastFailed(AgentClient agent) throws AgentException {
-            return agent.operations().operations().stream()
-                    .filter(operation -> operation.state() == OperationState.FAILED)
-                    .findFirst();
-        }
-
-        private static List<String> format(OperationsView view) {
-            if (view.operations().isEmpty()) {
-                return List.of("No operations have run on this node.");
-            }
-            Table table = new Table("ID", "KIND", "STATE", "MESSAGE");
-            for (OperationView operation : view.operations()) {
-                table.addRow(
-                        operation.id(),
-                        operation.kind().wireName(),
-                        OperationRunner.color(operation.state())
-                                .apply(operation.state().wireName()),
-                        operation.notice() == null
-                                ? operation.message()
-                                : operation.notice().summary());
-            }
-            return table.lines();
-        }
-    }
-
-    @Command(
             name = "cancel",
             description = "Cancel an operation that has not stopped etcd yet",
-            footer = {"  etcd-agentctl operations", "  etcd-agentctl cancel 20261123-030000-0a1b2c3d"})
+            footer = {"  etcd-agentctl history", "  etcd-agentctl cancel 20261123-030000-0a1b2c3d"})
     public static final class CancelCommand implements Subcommand {
 
-        @Parameters(paramLabel = "ID", description = "Operation ID, as shown by 'etcd-agentctl operations'")
+        @Parameters(paramLabel = "ID", description = "Operation ID, as shown by 'etcd-agentctl history'")
         private String id = "";
 
         @Mixin

@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.status;
 
+import io.etcdagent.protocol.LastIncident;
+
 import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
@@ -62,9 +64,12 @@ final class HealthScreen {
 
     private final HealthReport report;
     private final int columns;
+    private final List<String> lastIncident;
     private final List<Reason> problems;
 
-    HealthScreen(HealthReport report, int columns) {
+    HealthScreen(HealthReport report, String historyCommand, int columns) {
+        LastIncident last = report.lastIncident();
+        this.lastIncident = last == null ? List.of() : Timeline.formatLast(last, historyCommand, columns);
         this.report = report;
         this.columns = columns;
         this.problems = reasons(Impact.PROBLEM).toList();
@@ -103,6 +108,9 @@ final class HealthScreen {
         }
         Section tolerance = budget.section(formatTolerance());
         tolerance.showWhole();
+        // Beside a present problem, a past one would read as its cause.
+        Section incident = budget.section(problems.isEmpty() ? lastIncident : List.of());
+        incident.showWhole();
         activity.showMore(Integer.MAX_VALUE);
 
         List<Warning> findings = reasons(Impact.WARNING)
@@ -124,7 +132,7 @@ final class HealthScreen {
 
         List<Section> body = new ArrayList<>(causes);
         findings.forEach(warning -> body.add(warning.text()));
-        body.addAll(List.of(activity, table, tolerance));
+        body.addAll(List.of(activity, table, tolerance, incident));
         body.addAll(showWithSteps(budget, checks, steps));
         List<String> lines = new ArrayList<>();
         body.forEach(section -> lines.addAll(section.visibleLines()));
@@ -150,6 +158,7 @@ final class HealthScreen {
             lines.addAll(HealthCommands.formatMembers(report.members(), null));
         }
         lines.addAll(formatTolerance());
+        lines.addAll(lastIncident);
         lines.addAll(wrap("", formatUnit(report.node().unit())));
         lines.add("Agent version " + report.node().agentVersion()
                 + prefixed(", cluster ", report.cluster().id()));

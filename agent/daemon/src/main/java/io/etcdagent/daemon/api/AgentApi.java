@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.protocol.HistoryView;
+
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Response.Subscriber;
@@ -85,6 +87,8 @@ public record AgentApi(
         HealthReport freshHealth();
 
         MembersView members();
+
+        HistoryView history();
 
         GatesReport gates() throws ApiException;
 

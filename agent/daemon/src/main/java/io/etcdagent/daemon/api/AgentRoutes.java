@@ -72,6 +72,7 @@ public final class AgentRoutes {
                 text("/readyz", TEXT, request -> readiness()),
                 metrics(agent.metrics()),
                 get(Routes.MEMBERS, request -> agent.health().members()),
+                get(Routes.HISTORY, request -> agent.health().history()),
                 get(Routes.GATES, request -> agent.health().gates()),
                 get(Routes.DIAGNOSIS, request -> LogAccess.filter(agent.health().diagnosis(), request.caller())),
                 get(Routes.ALARMS, request -> agent.locks().alarms()),

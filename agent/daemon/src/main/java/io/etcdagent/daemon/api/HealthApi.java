@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.protocol.HistoryView;
+
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
@@ -171,6 +173,12 @@ public final class HealthApi implements AgentApi.Health {
             log.debug("The agents are unknown: {}", e.getMessage());
             return view;
         }
+    }
+
+    @Override
+    public HistoryView history() {
+        return new HistoryView(
+                services.localEtcd().host(), time.timestamp(), operations.list(), reports.incidents().list());
     }
 
     @Override

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.observation.monitor.IncidentHistory;
+
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceMonitor;
@@ -41,6 +43,7 @@ public record HealthPipeline(
         OwnAddresses addresses,
         LinkProbe links,
         RecentEvents events,
+        IncidentHistory incidents,
         NodeMonitor node,
         PreflightMonitor preflight,
         EvidenceMonitor evidence,
@@ -78,6 +81,7 @@ public record HealthPipeline(
         preflight.onHealthCheck(view, unit);
         HealthObservation result = probed.withCluster(guard.track(view, disruption()));
         diagnoses.onHealthCheck(result, intent);
+        incidents.onHealthCheck(result, disruption());
         return result;
     }
 

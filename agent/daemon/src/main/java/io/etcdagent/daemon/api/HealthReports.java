@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.observation.monitor.IncidentHistory;
+
 import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
@@ -57,6 +59,7 @@ public record HealthReports(
         OtherClusterDetector otherClusters,
         Operations operations,
         Rollouts rollouts,
+        IncidentHistory incidents,
         Spelling spelling,
         Duration staleAfter) {
 
@@ -145,7 +148,8 @@ public record HealthReports(
                                 differences.check(view).filter(check -> rollout == null).stream())
                         .flatMap(stream -> stream)
                         .toList(),
-                steps);
+                steps,
+                incidents.last().orElse(null));
     }
 
     private static Optional<Diagnosis> toDiagnosis(Recommendation diagnosed) {

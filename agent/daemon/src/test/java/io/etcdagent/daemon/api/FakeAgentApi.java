@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.protocol.HistoryView;
+
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.ProblemType;
@@ -119,6 +121,11 @@ public final class FakeAgentApi
     @Override
     public MembersView members() {
         return Samples.MEMBERS;
+    }
+
+    @Override
+    public HistoryView history() {
+        return new HistoryView("host1", "2026-11-23T03:00:00Z", List.of(), List.of());
     }
 
     @Override

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
+import io.etcdagent.daemon.observation.monitor.IncidentHistory;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
@@ -36,7 +38,7 @@ import org.slf4j.LoggerFactory;
  * list operations and to recognize retries after an agent restart. Crash recovery relies on the {@code OperationStore}.
  *
  * <p>Events are written by a separate thread, so that a slow disk delays neither the operation nor its subscribers.
- * Write failures are only logged.
+ * Write failures are only logged. The same thread saves the {@link IncidentHistory}.
  */
 public final class OperationHistory implements AutoCloseable {
 
@@ -56,6 +58,7 @@ public final class OperationHistory implements AutoCloseable {
     public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events) {}
 
     private final Path directory;
+    private final Optional<IncidentHistory> incidents;
     private final Time time;
 
     /** The latest pending write or delete for each operation ID. */
@@ -67,7 +70,8 @@ public final class OperationHistory implements AutoCloseable {
     private volatile boolean lastWriteFailed;
 
     /** Creates a history in the given absolute directory, which is created when the first operation is saved. */
-    public OperationHistory(Path directory, Time time) {
+    public OperationHistory(Path directory, Optional<IncidentHistory> incidents, Time time) {
+        this.incidents = incidents;
         this.directory = directory;
         this.time = time;
         this.wakeUp = time.signal();
@@ -135,7 +139,11 @@ public final class OperationHistory implements AutoCloseable {
         try {
             boolean finalPass;
             do {
-                wakeUp.await(IDLE_TIMEOUT);
+                if (incidents.isPresent()) {
+                    incidents.get().await(wakeUp);
+                } else {
+                    wakeUp.await(IDLE_TIMEOUT);
+                }
                 finalPass = closed;
                 for (String operationId : List.copyOf(pendingChanges.keySet())) {
                     // Remove the change before running it, so that a concurrent change is written in the next pass.
@@ -143,6 +151,9 @@ public final class OperationHistory implements AutoCloseable {
                     if (change != null) {
                         change.run();
                     }
+                }
+                if (incidents.isPresent()) {
+                    incidents.get().flush(finalPass);
                 }
             } while (!finalPass);
         } catch (InterruptedException e) {

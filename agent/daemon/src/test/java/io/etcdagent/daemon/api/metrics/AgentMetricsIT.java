@@ -224,7 +224,8 @@ class AgentMetricsIT {
                                 "rationale",
                                 null,
                                 null)),
-                List.of());
+                List.of(),
+                null);
     }
 
     private static CachedDisruption disruption(String since) {

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
+import java.util.Optional;
+
 import static io.etcdagent.daemon.operation.engine.EngineFixture.NODE;
 import static io.etcdagent.daemon.operation.engine.EngineFixture.checkpoint;
 import static io.etcdagent.daemon.operation.engine.EngineFixture.newCheckpoint;
@@ -50,7 +52,7 @@ final class OperationHistoryTest {
 
     @BeforeEach
     void openHistory() {
-        history = new OperationHistory(stateDirectory.resolve("operations"), time);
+        history = new OperationHistory(stateDirectory.resolve("operations"), Optional.empty(), time);
         history.start();
     }
 

@@ -215,7 +215,7 @@ public final class TestEngine {
                 services(),
                 newCatalog()::specOf,
                 () -> EngineFixture.BOOT_ID,
-                new OperationHistory(historyDirectory, time),
+                new OperationHistory(historyDirectory, Optional.empty(), time),
                 kind -> event -> {},
                 time);
     }

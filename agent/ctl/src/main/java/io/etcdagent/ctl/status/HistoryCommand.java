@@ -1,0 +1,111 @@
+package io.etcdagent.ctl.status;
+
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.protocol.client.AgentProblemException;
+import java.util.Collection;
+import io.etcdagent.ctl.core.CommandException;
+import java.time.Duration;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.protocol.HistoryView;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import io.etcdagent.protocol.Notice;
+import org.jspecify.annotations.Nullable;
+import io.etcdagent.ctl.core.OperationRunner;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.Survey;
+
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+
+/** Shows the incidents and operations of one or more hosts, or the steps of one operation. */
+@Command(
+        description = {
+            "Show past incidents and operations, or one operation",
+            "Lists the last 100 incidents that this host has seen and its last 50 operations, oldest first. Planned"
+                    + " maintenance is no incident. With a list in --host, shows one timeline for all. With an ID,"
+                    + " shows the requester and every step, including the output of the hook for those who may read it."
+        },
+        footer = {
+            "  etcd-agentctl history",
+            "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 history",
+            "  etcd-agentctl history 20261123-030000-0a1b2c3d",
+            "  etcd-agentctl history --last-failed"
+        })
+public final class HistoryCommand implements Subcommand {
+
+    private static final int NOT_FOUND = 404;
+
+    @Parameters(arity = "0..1", paramLabel = "ID", description = "The operation to show")
+    private @Nullable String id;
+
+    @Option(names = "--last-failed", description = "Show the latest operation that has failed")
+    private boolean lastFailed;
+
+    /** Returns the command for its former name, which the help does not list. */
+    public static CommandLine hidden() {
+        CommandLine command = new CommandLine(new HistoryCommand());
+        command.getCommandSpec().usageMessage().hidden(true);
+        return command;
+    }
+
+    @Override
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+        if (id != null || lastFailed) {
+            OperationView operation = id != null ? ctl.agent().operation(id) : findLastFailed(ctl.agent());
+            new OperationRunner(ctl).printInFull(operation);
+            return ExitCode.OK;
+        }
+        if (ctl.hosts().size() > 1) {
+            return askAll(ctl);
+        }
+        Timeline.Source source = new Timeline.Source(read(ctl, ctl.host()), Duration.ZERO);
+        return ctl.print(source.history(), history -> Timeline.format(List.of(source), ctl.columns()));
+    }
+
+    private static OperationView findLastFailed(AgentClient agent) throws AgentException, CommandException {
+        return agent.operations().operations().stream()
+                .filter(operation -> operation.state() == OperationState.FAILED)
+                .findFirst()
+                .orElseThrow(() -> new CommandException(
+                        ExitCode.FAILED, Notice.of("None of this node's last operations has failed.")));
+    }
+
+    private static ExitCode askAll(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
+        Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
+        Collection<Timeline.Source> sources = Survey.askAll(
+                        ctl.hosts(), host -> Timeline.Source.of(read(ctl, host), ctl.now()), failures)
+                .values();
+        if (ctl.isJson()) {
+            sources.forEach(source -> ctl.terminal().print(ctl.toJsonLine(source.history())));
+        } else if (!sources.isEmpty()) {
+            ctl.terminal().print(Timeline.format(sources, ctl.columns()));
+        }
+        failures.values().forEach(failure -> ctl.terminal().printError(failure.getMessage() + ". Its history is missing."));
+        if (sources.isEmpty()) {
+            return ExitCode.UNREACHABLE;
+        }
+        return failures.isEmpty() ? ExitCode.OK : ExitCode.DEGRADED;
+    }
+
+    private static HistoryView read(EtcdAgentCtl ctl, AgentHost host) throws AgentException {
+        try {
+            return host.client().history();
+        } catch (AgentProblemException e) {
+            if (e.problem().status() != NOT_FOUND) {
+                throw e;
+            }
+            List<OperationView> operations = host.client().operations().operations();
+            ctl.terminal().printError(host.name() + " has an agent before 0.4.0, which records no incidents.");
+            return new HistoryView(host.name(), ctl.now().toString(), operations, List.of());
+        }
+    }
+}

@@ -1,0 +1,264 @@
+package io.etcdagent.daemon.observation.monitor;
+
+import java.util.ArrayList;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import java.util.Comparator;
+import io.etcdagent.protocol.DiagnosisId;
+import java.time.Duration;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import java.util.HashMap;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.daemon.observation.history.IncidentTracker;
+import java.time.Instant;
+import java.util.List;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import java.util.Map;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import org.jspecify.annotations.Nullable;
+import java.util.Optional;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Rank;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import java.util.Set;
+import java.util.stream.Stream;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.Verdict;
+
+import io.etcdagent.daemon.observation.history.IncidentTracker.Cause;
+import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
+import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
+
+/** Decides what is wrong in a health check, and whether it was planned. Does no I/O. Not thread-safe. */
+final class IncidentDetector {
+
+    /** How long reads must fail on members that respond. A leadership transfer can fail a single one. */
+    private static final Duration MIN_READ_OUTAGE = Duration.ofSeconds(3);
+
+    /** How long a cluster must be degraded while all members serve. The findings of an outage expire sooner. */
+    private static final Duration MIN_DEGRADATION = Duration.ofSeconds(30);
+
+    /** How long maintenance can show in a member's measurements, which are averages. */
+    private static final Duration MEASUREMENT_DELAY = Duration.ofMinutes(2);
+
+    /** The symptoms that only repeat or count other incidents. */
+    private static final Set<Symptom> REPETITIONS =
+            Set.of(Symptom.DOWN, Symptom.CRASHING, Symptom.FLAPPING, Symptom.ELECTIONS);
+
+    /** A leader, and when it was seen. */
+    record Leadership(Member leader, long term, Instant time, long nanos) {}
+
+    record Election(Leadership before, Leadership after) {
+
+        /** Returns whether a line of the old or the new leader's log shows that the leadership was handed over. */
+        boolean isTransferIn(String logLine) {
+            return logLine.contains("[term " + before.term() + "] starts to transfer leadership")
+                    || logLine.contains("[term " + (after.term() - 1) + "] received MsgTimeoutNow");
+        }
+
+        Cause cause() {
+            String name = before.leader().name();
+            String message = name + " lost the leadership, and " + after.leader().name() + " was elected.";
+            return new Cause(List.of(name), message, Certainty.SYMPTOM, null);
+        }
+    }
+
+    private final Verdicts verdicts;
+
+    /** When each member was last under maintenance, by name, because a new member's record does not have its ID. */
+    private final Map<String, Long> maintenanceNanos = new HashMap<>();
+
+    /** When each member was last known to have failed, by name. */
+    private final Map<String, Long> failureNanos = new HashMap<>();
+
+    private final List<Election> elections = new ArrayList<>();
+    private @Nullable Leadership leadership;
+    private @Nullable HealthObservation previous;
+
+    IncidentDetector(Verdicts verdicts) {
+        this.verdicts = verdicts;
+    }
+
+    void onMaintenance(String memberName, long nanos) {
+        maintenanceNanos.put(memberName, nanos);
+    }
+
+    private static boolean isSince(Map<String, Long> times, Member member, long nanos) {
+        Long time = times.get(member.name());
+        return time != null && time - nanos >= 0;
+    }
+
+    /** Processes a health check, and returns what is wrong. */
+    List<Condition> detect(HealthObservation observation) {
+        HealthObservation before = previous == null ? observation : previous;
+        previous = observation;
+        ClusterView view = observation.cluster();
+        List<Member> members = view.observations().stream()
+                .map(MemberObservation::member)
+                .filter(member -> member.isStarted() && !member.hasNeverJoined())
+                .toList();
+        List<String> names = members.stream().map(Member::name).toList();
+        maintenanceNanos.keySet().retainAll(names);
+        failureNanos.keySet().retainAll(names);
+        if (members.isEmpty() || view.bootstrapping()) {
+            return List.of();
+        }
+        trackLeader(observation);
+
+        HealthReport report = verdicts.report(observation, Duration.ZERO, Verdicts.AdditionalReasons.NONE);
+        List<Member> planned = members.stream()
+                .filter(member -> isSince(maintenanceNanos, member, before.cluster().observedAtNanos()))
+                .toList();
+        // systemd can restart etcd between two checks.
+        boolean restarted = observation.unit().isPresent()
+                && before.unit().isPresent()
+                && observation.unit().get().restarts() > before.unit().get().restarts();
+        List<Condition> conditions = new ArrayList<>();
+        if (report.cluster().verdict() == Verdict.UNAVAILABLE) {
+            conditions.add(noQuorum(view, report, planned));
+        }
+        for (Member member : members) {
+            if (!view.isServing(member) || (restarted && view.isLocal(member))) {
+                conditions.add(memberDown(member, view, report, planned.contains(member)));
+            }
+        }
+        boolean outage = conditions.stream().anyMatch(condition -> !condition.explained());
+        findDegradation(view, report)
+                .ifPresent(cause -> conditions.add(new Condition(
+                        IncidentKind.DEGRADED,
+                        cause,
+                        MIN_DEGRADATION,
+                        outage && view.alarms().isEmpty())));
+        return conditions;
+    }
+
+    private Condition noQuorum(ClusterView view, HealthReport report, List<Member> planned) {
+        List<Member> voters = view.members().orElseThrow().voters();
+        List<String> silent = voters.stream()
+                .filter(voter -> view.status(voter.id()).isEmpty())
+                .map(view::name)
+                .sorted()
+                .toList();
+        // One or two voters cannot spare any. After a planned reboot, the agent may start before the network.
+        boolean expected = (voters.size() <= 2 && planned.stream().anyMatch(voters::contains))
+                || (leadership == null && planned.stream().anyMatch(view::isLocal));
+        Cause cause = explain(silent, report.reasons().stream(), view.findings(), view);
+        return new Condition(
+                IncidentKind.NO_QUORUM, cause, MIN_READ_OUTAGE, expected);
+    }
+
+    private Condition memberDown(Member member, ClusterView view, HealthReport report, boolean planned) {
+        boolean exited = view.liveness(member) == Liveness.DEAD || view.isServing(member);
+        // If no majority responds, this host may be the one that is cut off.
+        boolean failed = exited
+                || (view.status(member.id()).isEmpty()
+                        && 2 * view.statusByMember().size() > view.observations().size());
+        Cause cause = explain(
+                List.of(view.name(member)),
+                report.reasons().stream().filter(reason -> reason.memberIds().contains(member.id().hex())),
+                view.findingsAbout(member),
+                view);
+        if (failed && cause.diagnosis() == null) {
+            cause = new Cause(cause.members(), cause.message(), exited ? Certainty.EXITED : Certainty.INFERRED, null);
+        }
+        if (failed && !planned) {
+            failureNanos.put(member.name(), view.observedAtNanos());
+        }
+        boolean explained = planned || (!failed && view.quorum() != Quorum.SERVING);
+        return new Condition(IncidentKind.MEMBER_DOWN, cause, failed ? Duration.ZERO : MIN_READ_OUTAGE, explained);
+    }
+
+    /** Returns the first reason as a cause, without its log line, which not every role may read. */
+    private static Cause explain(List<String> members, Stream<Reason> reasons, List<Finding> findings, ClusterView view) {
+        Reason reason = reasons.findFirst().orElse(null);
+        if (reason == null) {
+            return new Cause(members, "The cause is unknown.", Certainty.SYMPTOM, null);
+        }
+        if (!reason.is(ReasonKind.FINDING) || findings.isEmpty()) {
+            Certainty certainty = reason.is(ReasonKind.QUORUM) && !members.isEmpty() ? Certainty.INFERRED : Certainty.SYMPTOM;
+            return new Cause(members, reason.message(), certainty, null);
+        }
+        // The reason would also say how many seconds ago the finding was reported.
+        Finding finding = findings.get(0);
+        Rank rank = finding.rank(view);
+        String message = finding.describe(view) + ".";
+        return finding.is(Symptom.Category.FAULT) || (rank.harm() != Rank.Harm.NONE && rank.basis() != Rank.Basis.INFERRED)
+                ? new Cause(members, message, Certainty.DIAGNOSED, finding.id().wireName())
+                : new Cause(members, message, Certainty.INFERRED, null);
+    }
+
+    /** Returns a problem other than an outage. Mixed versions and members that are being added are planned. */
+    private Optional<Cause> findDegradation(ClusterView view, HealthReport report) {
+        long since = view.observedAtNanos() - MEASUREMENT_DELAY.toNanos();
+        List<Finding> findings = view.findings().stream()
+                .filter(finding -> finding.rank(view).harm() != Rank.Harm.NONE && !REPETITIONS.contains(finding.symptom()))
+                .filter(finding -> finding.suspects(view).stream()
+                        .flatMap(id -> view.find(id).stream())
+                        .noneMatch(member -> isSince(maintenanceNanos, member, since)))
+                .toList();
+        for (Reason reason : report.reasons()) {
+            if (report.cluster().verdict() == Verdict.UNKNOWN
+                    || reason.is(ReasonKind.OTHER_CLUSTER)
+                    || reason.is(ReasonKind.LOST_WRITES)
+                    || (reason.is(ReasonKind.ALARM) && !view.alarms().isEmpty())
+                    || (reason.is(ReasonKind.FINDING) && !findings.isEmpty())
+                    || view.rolledBackMembers().keySet().stream().anyMatch(id -> reason.memberIds().contains(id.hex()))) {
+                List<String> names = report.members().stream()
+                        .filter(member -> reason.memberIds().contains(member.id()))
+                        .map(HealthReport.MemberHealth::name)
+                        .sorted()
+                        .toList();
+                return Optional.of(explain(names, Stream.of(reason), findings, view));
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** Notes a new term. Only serving voters count, because a member that is cut off raises its term to no effect. */
+    private void trackLeader(HealthObservation observation) {
+        ClusterView view = observation.cluster();
+        MemberStatus status = view.servingVoters().stream()
+                .flatMap(voter -> view.status(voter.id()).stream())
+                .max(Comparator.comparingLong(MemberStatus::raftTerm))
+                .orElse(null);
+        Member leader = status == null ? null : view.find(status.leader()).orElse(null);
+        if (status != null && leader != null) {
+            Leadership current = new Leadership(leader, status.raftTerm(), observation.observedAt(), view.observedAtNanos());
+            if (leadership != null && current.term() > leadership.term()) {
+                elections.add(new Election(leadership, current));
+            }
+            leadership = current;
+        }
+    }
+
+    /**
+     * Returns the elections that are unplanned unless etcd's log shows a transfer, each once. They are held back for a
+     * while, because an operation transfers the leadership before it writes its record.
+     */
+    List<Election> takeElections(ClusterView view) {
+        List<Election> due = elections.stream()
+                .filter(election -> view.observedAtNanos() - election.after().nanos() >= IncidentTracker.RECORD_DELAY.toNanos())
+                .toList();
+        elections.removeAll(due);
+        return due.stream().filter(election -> isUnplanned(election, view)).toList();
+    }
+
+    private boolean isUnplanned(Election election, ClusterView view) {
+        Member former = election.before().leader();
+        long since = election.before().nanos();
+        if (isSince(maintenanceNanos, former, since) || view.find(former.id()).isEmpty()) {
+            return false;
+        }
+        if (isSince(failureNanos, former, since)
+                || view.findingsAbout(former).stream().anyMatch(finding -> finding.id() == DiagnosisId.CRASHED)) {
+            return true;
+        }
+        // Without pre-vote, a restarted follower can force an election. A third member's log shows no transfer.
+        return maintenanceNanos.values().stream().allMatch(nanos -> nanos - since < 0)
+                && (view.isLocal(former) || view.isLocal(election.after().leader()));
+    }
+}
