@@ -184,11 +184,11 @@ procedures: $(native)
 advice: $(native) etcd-3.6 promtool
 	$(job) hosts 45 host_tests 450 --etcd 3.5 --suite advice
 incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
-	$(job) hosts 30 host_tests 450 --etcd $* --suite incidents
+	$(job) hosts 35 host_tests 450 --etcd $* --suite incidents
 evidence: $(native) etcd-3.4 etcd-3.5 etcd-3.6 promtool
 	$(job) hosts 40 host_tests 450 --etcd 3.5 --suite evidence
 quiet: $(native) etcd-3.5.37 etcd-3.6
-	$(job) hosts 18 host_tests 450 --etcd 3.5.37 --suite quiet
+	$(job) hosts 40 host_tests 1500 --etcd 3.5.37 --suite quiet
 security: $(native)
 	$(job) hosts 10 host_tests 300 --hosts 1 --suite security
 upgrade: $(native) etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7

@@ -188,6 +188,34 @@ scenario_incident_suspended_process() {
         run_printed_step host1 && ends_incident
 }
 
+# patroni/patroni#3407, etcd-io/etcd#6955. A snapshot pauses the leader's whole host, and the operator looks afterwards.
+scenario_incident_host_pauses() {
+    assert make_leader host3 && assert for_each_host forget_incidents && assert await_idle_cluster || return 1
+    for _ in 1 2 3; do assert pause_host host3 8 && sleep 7 || return 1; done
+    ends_incident && mentions host3 'Last incident: host3 (paused|down)' && mentions host1 'Last incident: host3 down' &&
+        history_has host3 'pause: host3 \([2-9] times\)' && history_has host1 'member-down: host3' && assert output_lacks firewall &&
+        assert output_lacks 'hangs'
+}
+
+# A frozen leader, a partition and a crash have healed, and the agents were restarted.
+scenario_incident_history_of_three_faults() {
+    local frozen partitioned crashed
+    assert make_leader host3 && assert for_each_host forget_incidents && assert await_idle_cluster || return 1
+    frozen=$(date +%s)
+    assert on_host host3 systemctl kill -s STOP etcd && names_cause host1 'etcd process of host3 is suspended' &&
+        assert on_host host3 systemctl kill -s CONT etcd && assert await_idle_cluster || return 1
+    partitioned=$(date +%s)
+    assert host_disconnect host1 && assert await 45 has_ongoing_quorum_loss host1 && names_cause host3 host1 &&
+        assert host_reconnect host1 && assert await_idle_cluster || return 1
+    crashed=$(date +%s)
+    host_crash host2 && names_cause host1 host2 && names_cause host3 host2 && assert host_boot host2 && ends_incident &&
+        assert for_each_host restart_agent_with && assert await_idle_cluster || return 1
+    history_has host1 'member-down: host3 .*suspended' "$frozen" && log "$output" && assert output_lacks agent-down &&
+        history_has host1 'election: .*host3' "$frozen" && history_has host1 'no-quorum: host2, host3' &&
+        history_has host3 'member-down: host1' "$partitioned" && history_has host3 'member-down: host2' "$crashed" &&
+        history_has host1 'member-down: host2' && history_has host2 'agent-down: host2 .*crashed' && mentions host1 'Last incident: '
+}
+
 # etcd-io/etcd#13859, #2847
 scenario_incident_no_file_descriptors() {
     assert limit_files host3 151 && names_cause host1 'etcd on host3 is out of file descriptors' &&
@@ -264,7 +292,26 @@ ends_incident() {
         assert hashes_are_equal
 }
 
+forget_incidents() { on_host "$1" sh -c 'systemctl stop etcd-agent && rm -f /var/lib/etcd-agent/incidents.json && systemctl start etcd-agent'; }
+
+has_ongoing_quorum_loss() { api "$1" /v1/history | grep -E '"no-quorum","members":."host2","host3".,"startedAt":"[^"]*","duration' >/dev/null; }
+
+# history_has HOST PATTERN [TIME]: an entry must match, and have started within 30 s of that Unix time.
+history_has() {
+    local day time delay
+    exits_with 0 ctl "$1" history || return 1
+    while read -r day time _; do
+        [ $# = 3 ] || return 0
+        delay=$(($(date -u -d "$day $time" +%s) - $3))
+        [ "${delay#-}" -gt 30 ] || return 0
+    done < <(sed -z 's/\n  */ /g' <<<"$output" | grep -E -- "$2")
+    fail "the history of $1 lacks '$2'${3:+ at $(date -u -d "@$3" +%T)}: $output"
+}
+
 # --- Faults ----------------------------------------------------------------------------------------
+
+# pause_host HOST SECONDS: suspends etcd and its agent together.
+pause_host() { on_host "$1" sh -c "systemctl kill -s STOP etcd-agent etcd && sleep $2 && systemctl kill -s CONT etcd etcd-agent"; }
 
 in_network_of() { ip netns exec "ea-$run_id-$1" "${@:2}"; }
 

@@ -1,10 +1,15 @@
 # shellcheck shell=bash
 # Host scenarios in which nothing is wrong, so that no evidence may be reported. Sourced after evidence.sh. Needs three
-# hosts. Each lasts QUIET_MINUTES, by default 2.
+# hosts. Each lasts QUIET_MINUTES, by default 2, except that quiet_maintenance lasts QUIET_MAINTENANCE_MINUTES, by default 20.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 scenario_quiet_idle() {
     stays_quiet '"impact":"(problem|warning)"|"id":"differences"' sleep 5
+}
+
+scenario_quiet_maintenance() {
+    assert for_each_host forget_incidents && assert await_idle_cluster &&
+        QUIET_MINUTES=${QUIET_MAINTENANCE_MINUTES:-20} stays_quiet lastIncident maintenance_round && ends_incident
 }
 
 scenario_quiet_busy() {
@@ -67,6 +72,17 @@ busy_round() {
     assert await_idle_cluster && assert etcdctl_with_long_timeout host1 compact "$revision" >/dev/null &&
         assert exits_with 0 ctl host2 backup now && assert exits_with 0 ctl host2 defragment &&
         assert exits_with 0 ctl host1 rolling-restart -y --settle 0
+}
+
+# The idle time lets the agents classify the elections, and keeps the manual transfer apart from any operation.
+maintenance_round() {
+    local name
+    assert exits_with 0 ctl host1 rolling-restart -y --settle 0 && assert exits_with 0 ctl host2 backup now && assert await_idle_cluster &&
+        assert exits_with 0 ctl "$(leader_host)" defragment && assert restart_agent_with host3 && sleep 20 &&
+        assert make_leader "$(first_follower)" && sleep 25 || return 1
+    for name in "${cluster_hosts[@]}"; do
+        [[ $(api "$name" /v1/history) = *'"incidents":[]'* ]] || fail "$name has recorded an incident: $(ctl "$name" history)" || return 1
+    done
 }
 
 # The first round upgrades. The later ones find nothing to do.
