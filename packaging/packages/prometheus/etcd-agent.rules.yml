@@ -375,7 +375,7 @@ groups:
         annotations:
           summary: "A {{ $labels.kind }} operation failed on {{ $labels.instance }}"
           description: "The operation's result shows the next steps."
-          command: "etcd-agentctl operations; etcd-agentctl health"
+          command: "etcd-agentctl history; etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
       - alert: EtcdRolloutPaused
@@ -421,7 +421,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has held the restart lock for {{ $value | humanizeDuration }}"
           description: "All other restarts are blocked."
-          command: "etcd-agentctl lock; etcd-agentctl operations"
+          command: "etcd-agentctl lock; etcd-agentctl history"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
 
       - alert: EtcdLockWaitTooLong
