@@ -91,9 +91,21 @@ wait_for_background() {
 }
 
 install_agent() {
+    declare_own_backups "$1" || return 1
     cp "$agent_package" "$(host_root "$1")/root/etcd-agent.deb"
     on_host "$1" dpkg -i /root/etcd-agent.deb >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
     await 180 agent_responds "$1" || { on_host "$1" journalctl -u etcd-agent -n 30 --no-pager >&2; return 1; }
+}
+
+# The drop-in matches the agent's unit by its prefix, so it is not taken for a leftover of the package. Any other
+# setting overrides it.
+own_backups_drop_in=/etc/systemd/system/etcd-.service.d/00-own-backups.conf
+
+# declare_own_backups HOST: silences the warning that no backup is scheduled. Releases before 0.4.0 reject the value.
+declare_own_backups() {
+    local value=off
+    [[ ${agent_package##*/} != *_0.[123].* ]] || value=
+    printf '[Service]\nEnvironment=ETCD_AGENT_BACKUP_INTERVAL=%s\n' "$value" | install -D -m 0644 /dev/stdin "$(host_root "$1")$own_backups_drop_in"
 }
 
 # install_cluster_key HOST: installs the key that rollouts with a hook or a reboot require.

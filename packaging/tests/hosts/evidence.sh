@@ -271,6 +271,38 @@ scenario_evidence_request_too_large() {
         assert await 90 has_no_warning host1 && ends_incident
 }
 
+# The JSON gateway connects to its own etcd with the server certificate, which here is not for clients and has three days
+# left. The agent keeps its certificate through ETCDCTL_CERT.
+scenario_evidence_warnings_of_another_host() {
+    local ssl=/etc/ssl/etcd/ssl settings
+    settings=$(settings_file)
+    openssl req -new -key "$(host_root host1)$ssl/member-host1-key.pem" -subj /CN=server |
+        openssl x509 -req -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" -CAcreateserial -days 3 -out "$ca_directory/server.pem" \
+            -extfile <(printf 'subjectAltName=IP:%s,IP:127.0.0.1\nextendedKeyUsage=serverAuth\n' "$(host_address host1)") 2>/dev/null &&
+        assert install -m 0644 "$ca_directory/server.pem" "$(host_root host1)$ssl/server.pem" &&
+        assert on_host host1 sh -c "cp $settings /root/settings && systemctl disable -q etcd" &&
+        append_setting "ETCDCTL_CERT=$ssl/member-host1.pem" host1 && append_setting "ETCDCTL_KEY=$ssl/member-host1-key.pem" host1 &&
+        append_setting "ETCD_CERT_FILE=$ssl/server.pem" host1 && append_setting ETCD_ENABLE_V2=true host1 &&
+        assert on_host host1 systemctl restart etcd && assert await_idle_cluster && assert v2_request PUT warning -d value=1 || return 1
+    mentions host1 'will not start at boot.*Patroni needs, fails.*which backups omit' --detail &&
+        mentions host2 'On host1, a certificate expires.*On host1, etcd will not start.*On host1, etcd has v2.*On host1, etcd.s JSON' &&
+        assert exits_with 0 ctl host2 health && assert [ "$(grep -c 'certificate expires' <<<"$output")" = 1 ] || return 1
+    assert exits_with 0 ctl host1 health --detail && assert run_printed host1 'systemctl enable etcd' && assert v2_request DELETE warning &&
+        assert exits_with 0 ctl host1 health --detail && assert output_lacks start-at-boot && assert output_lacks v2-data &&
+        assert on_host host1 sh -c "cat /root/settings >$settings && systemctl restart etcd && rm /root/settings $ssl/server.pem" && ends_incident
+}
+
+scenario_evidence_no_backup_and_forgotten_promotion() {
+    local name id
+    for name in "${cluster_hosts[@]}"; do assert restart_agent_with "$name" Environment=ETCD_AGENT_BACKUP_INTERVAL= || return 1; done
+    mentions host1 'No backup is scheduled' && assert for_each_host restart_agent_with && assert make_leader host1 && id=$(member_id host3) &&
+        assert on_host host3 sh -c "systemctl stop etcd && rm -r $(data_directory)/member" &&
+        assert await 20 etcdctl_on host1 member remove "$id" && assert await 20 add_learner host3 &&
+        restart_with host3 ETCD_INITIAL_CLUSTER_STATE=existing && mentions host1 'only two voters: host3 is still a learner' &&
+        assert await 20 run_printed host1 ETCDCTL_ENDPOINTS && assert sed -i '$d' "$(host_root host3)$(settings_file)" && ends_incident &&
+        assert exits_with 0 ctl host1 health && assert output_lacks 'two voters' && assert output_lacks 'No backup'
+}
+
 scenario_evidence_hosts_differ() {
     append_setting ETCD_ELECTION_TIMEOUT=5000 host3 && assert exits_with 0 ctl host3 restart --settle 0 &&
         assert on_host host2 systemctl enable -q --now etcd-agent-guard && mentions host1 'election-timeout differs: 1000 on host1, host2; 5000 on host3' &&
@@ -420,7 +452,8 @@ return_database() { run_printed_step "$1" chown && assert restart_etcd_at_once "
 
 has_last_good() { on_host_quietly "$1" test -s /var/lib/etcd-agent/last-good.json; }
 
-has_no_warning() { ! screen_matches "$1" 'Warning:|warning differences:' --detail; }
+# Ignores the checks of this host, and likewise those of the others, which begin with "On HOST".
+has_no_warning() { ! screen_matches "$1" 'Warning: ([^O]|O[^n]|On[^ ])|warning differences:' --detail; }
 
 last_good_differs() { [ "$(on_host "$1" cat /var/lib/etcd-agent/last-good.json)" != "$2" ] || { sleep 1; return 1; }; }
 

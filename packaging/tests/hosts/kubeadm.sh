@@ -7,7 +7,7 @@
 etcd_manifest=/etc/kubernetes/manifests/etcd.yaml
 
 scenario_kubeadm_daily_work() {
-    assert exits_with 0 ctl host1 health && assert output_lacks Warning: && assert exits_with 0 ctl host1 prefixes &&
+    scenario_well_kept_cluster && assert exits_with 0 ctl host1 prefixes &&
         assert output_contains /registry && assert exits_with 0 api host1 /metrics && assert output_contains etcd_agent_ &&
         assert run_runbook 'Use the agent with kubeadm' && assert exits_with 0 ctl host1 backup now && assert output_contains verified &&
         assert await 60 on_host_quietly host1 journalctl -u etcd-agent-backup@rehearsal -g 'rehearsal skipped' &&

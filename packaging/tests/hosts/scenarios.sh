@@ -14,6 +14,22 @@ scenario_install() {
     [ "${#cluster_hosts[@]}" = 1 ] || [ "$cluster_layout" = kubeadm ] || assert exits_with 0 ctl host1 rolling-restart --dry-run
 }
 
+scenario_well_kept_cluster() {
+    await 45 is_well_kept || fail "health warns: $output"
+}
+
+# Succeeds if no host shows a warning, except about the speed of the test machine.
+is_well_kept() {
+    local name
+    for name in "${cluster_hosts[@]}"; do
+        output=$(ctl "$name" health 2>&1) || return 1
+        if grep -i warning <<<"$output" | grep -vE 'latency|are slow|leader-changes' >/dev/null; then
+            sleep 1
+            return 1
+        fi
+    done
+}
+
 scenario_least_privilege() {
     local user exposure unit forbidden max_tenths=14
     exposure=$(on_host host1 systemd-analyze security etcd-agent.service --no-pager | sed -n 's/.*Overall exposure level[^:]*: \([0-9.]*\).*/\1/p')

@@ -83,7 +83,7 @@ selected_scenarios() {
         echo install
         scenarios_in kubeadm.sh
     elif [ "$1" = kubespray ]; then
-        all_scenarios | grep -Fx -e install -e least_privilege -e rolling_restart_under_load \
+        all_scenarios | grep -Fx -e install -e well_kept_cluster -e least_privilege -e rolling_restart_under_load \
             -e recover_rolled_back_member -e rebuild_from_last_disk -e advice_rollback_with_restarts_outside_unit
     elif [ "$all" = yes ]; then
         scenarios_in scenarios.sh | head -n -1

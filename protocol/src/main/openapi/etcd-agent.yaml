@@ -1187,7 +1187,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [differences, disk-free, quota-usage, compaction, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, guard, other-cluster]
+          examples: [differences, disk-free, quota-usage, compaction, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, start-at-boot, json-gateway, v2-data, backup-errors, backup-age, backup-schedule, voters, guard, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
@@ -1535,7 +1535,14 @@ components:
           additionalProperties: { type: string }
           description: |
             What should be equal on all hosts: guard, backup-interval, and etcd's heartbeat-interval, election-timeout,
-            quota-backend-bytes and client-cert-auth. Absent for an agent before 0.3.0.
+            quota-backend-bytes and client-cert-auth. Absent for an agent before 0.3.0. It has external-backups if the
+            backup interval is explicitly off.
+        warnings:
+          type: array
+          items: { type: string }
+          description: |
+            The IDs of the checks that warn on its host. The other agents' health reports have them as reasons of the kind
+            check, with the impact warning. Absent if there are none, and for an agent before 0.4.0.
 
     OperationRequest:
       type: object

@@ -2,8 +2,8 @@
 # change it to a package with a newer version.
 etcd_agent_package: ""
 
-# The contents of /etc/default/etcd-agent; see etcd-agent(8). Most hosts need no settings. A list is joined with
-# commas. For example:
+# The contents of /etc/default/etcd-agent; see etcd-agent(8). Health warns until the backup interval is set, or is off.
+# A list is joined with commas. For example:
 #   ETCD_AGENT_BACKUP_INTERVAL: 6h
 #   ETCD_AGENT_REMOTE_OBSERVE: ["cn:prometheus", "cn:dashboard"]
 etcd_agent_settings: {}

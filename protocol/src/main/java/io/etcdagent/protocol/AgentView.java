@@ -1,5 +1,7 @@
 package io.etcdagent.protocol;
 
+import java.util.List;
+
 import io.avaje.jsonb.Json;
 import java.util.Map;
 import java.util.Optional;
@@ -11,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param clusterKeyId the fingerprint of the agent's cluster key, or null if it has no usable key
  * @param settings the settings of the agent and its etcd that should be equal on all hosts, by name: {@link #GUARD},
  *     {@link #BACKUP_INTERVAL}, and some of etcd's flags. Null for an agent before 0.3.0
+ * @param warnings the IDs of the checks that warn on its host. Null if there are none, and for an agent before 0.4.0
  */
 @Json
 public record AgentView(
@@ -20,13 +23,21 @@ public record AgentView(
         String agentVersion,
         String since,
         @Nullable String clusterKeyId,
-        @Nullable Map<String, String> settings) {
+        @Nullable Map<String, String> settings,
+        @Nullable List<String> warnings) {
 
     /** The setting that says whether the guard is enabled: {@code on} or {@code off}. */
     public static final String GUARD = "guard";
 
     /** The setting for the time between backups: a duration such as {@code 1h}, or {@code off}. */
     public static final String BACKUP_INTERVAL = "backup-interval";
+
+    /** The setting that is present if the backup interval is explicitly {@code off}, and not just unset. */
+    public static final String EXTERNAL_BACKUPS = "external-backups";
+
+    public boolean hasWarning(String checkId) {
+        return warnings != null && warnings.contains(checkId);
+    }
 
     public Optional<String> setting(String name) {
         return Optional.ofNullable(settings).map(values -> values.get(name));

@@ -289,6 +289,11 @@ public record HealthReport(
                     next);
         }
 
+        /** Creates a warning that has no measured value. */
+        public static CheckView warning(String id, String message, String rationale, NextStep... next) {
+            return new CheckView(id, CheckState.WARNING, message, null, null, "count", rationale, List.of(next));
+        }
+
         /** Returns the steps. The remedy of an older agent is one manual step. */
         public List<NextStep> steps() {
             return next != null

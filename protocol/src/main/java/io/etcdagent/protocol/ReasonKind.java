@@ -19,7 +19,7 @@ public enum ReasonKind implements WireEnum {
     MAINTENANCE,
     /** The state of etcd's unit on this host. */
     UNIT,
-    /** A critical one of the {@link HealthReport#checks}. */
+    /** A critical one of the {@link HealthReport#checks}, or as a warning, a check of other hosts. */
     CHECK,
     /** The agent's own setup, keys and unfinished work. */
     AGENT

@@ -221,7 +221,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void members_agents_showsVersionOrDash() throws IOException {
-        AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", null, null);
+        AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", null, null, null);
         startAgent(
                 json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), false, 0, List.of(agent))));
 

@@ -2,6 +2,8 @@ package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.observation.monitor.IncidentHistory;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
+import io.etcdagent.daemon.api.PublishedWarnings;
+import io.etcdagent.daemon.decision.preflight.SetupChecks;
 
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
@@ -190,6 +192,8 @@ public final class Agent implements AutoCloseable {
     private final Optional<DefragmentScheduler> defragmentScheduler;
 
     // API
+    private final LocalChecks localChecks;
+    private final PublishedWarnings warnings;
     private final HealthPipeline healthPipeline;
     private final SelfRestart selfRestart;
     private final AgentApi api;
@@ -242,6 +246,7 @@ public final class Agent implements AutoCloseable {
                 this::rememberVolumes,
                 () -> runPreflight(latestView()),
                 () -> pendingRestart.check(cluster.health().runningUnit()),
+                new SetupChecks(host.unit(), identity, platform.network().newHttpClient(host.tls(), time::nanos)),
                 host.identity().spelling(),
                 cluster::latestView,
                 time);
@@ -270,6 +275,8 @@ public final class Agent implements AutoCloseable {
                 cluster::latestView,
                 () -> host.supervised() && operations.current().isEmpty());
         cluster.health().setUnitListener(selfRestart::onUnitState);
+        localChecks = new LocalChecks(nodeMonitor, preflightMonitor, backups, guard, host.identity().spelling());
+        warnings = new PublishedWarnings(localChecks, time);
         healthPipeline = newHealthPipeline();
         api = newApi();
     }
@@ -372,7 +379,8 @@ public final class Agent implements AutoCloseable {
                         Differences.localSettings(
                                 settings(),
                                 host.unit().isGuarded(),
-                                config.backups().interval())));
+                                config.backups()),
+                        warnings.select(latestView())));
         return new AgentRegistry(cluster.sharedState(), keys, CALL_TIMEOUT, registration, time);
     }
 
@@ -635,12 +643,7 @@ public final class Agent implements AutoCloseable {
         return new HealthReports(
                 cluster,
                 diagnoses,
-                new LocalChecks(
-                        nodeMonitor,
-                        preflightMonitor,
-                        backups,
-                        guard,
-                        host.identity().spelling()),
+                localChecks,
                 new Differences(registry, cluster.sharedState(), keys),
                 new AgentProblems(identity, host.tls(), host.listenerError(), invalidValues, rollbacks),
                 otherClusters,

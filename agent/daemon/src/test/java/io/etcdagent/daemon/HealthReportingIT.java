@@ -12,7 +12,6 @@ import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
-import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -53,11 +52,6 @@ final class HealthReportingIT {
         List<String> expectedChecks = new ArrayList<>();
         Arrays.stream(Check.values()).map(Check::id).forEach(expectedChecks::add);
         expectedChecks.addAll(List.of(PreflightReport.CHECK_ID, PendingRestart.CHECK_ID));
-        // Without a schedule, this check only says that there is no backup. Another test class may have taken one.
-        BackupsView backups = agent.client().backups();
-        if (backups.latest() == null && backups.backups().isEmpty()) {
-            expectedChecks.add("backup-age");
-        }
         expectedChecks.add(Guard.CHECK_ID);
         assertEquals(
                 expectedChecks,

@@ -244,6 +244,8 @@ public final class TestAgents implements AutoCloseable {
                 nodeDirectory.resolve("state").toString(),
                 AgentProgram.ETCD_DIRECTORY_VARIABLE,
                 nodeDirectory.toString(),
+                "ETCD_AGENT_BACKUP_INTERVAL",
+                "off",
                 "ETCD_AGENT_HEALTH_INTERVAL",
                 "1"));
         if (links.isPresent()) {

@@ -1,6 +1,7 @@
 package io.etcdagent.ctl.multihost;
 
 import io.etcdagent.protocol.LastIncident;
+import java.util.HashMap;
 
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -123,6 +124,11 @@ public final class HealthSummary {
     private List<Reason> mergeReasons() {
         HealthReport base = witness.getValue();
         List<Reason> general = new ArrayList<>(base.reasons());
+        List<String> asked = reports.values().stream()
+                .flatMap(report -> Stream.ofNullable(report.node().memberId()))
+                .toList();
+        general.removeIf(reason ->
+                reason.is(ReasonKind.CHECK) && reason.impact() == Impact.WARNING && asked.containsAll(reason.memberIds()));
         List<Reason> own = new ArrayList<>();
         reports.forEach((host, report) -> {
             List<Reason> reasons = ownReasons(report);
@@ -161,10 +167,12 @@ public final class HealthSummary {
      * the first.
      */
     private List<CheckView> mergeChecks(EtcdAgentCtl ctl) {
+        Map<String, CheckView> firstByText = new HashMap<>();
         Map<CheckView, List<AgentHost>> hostsByCheck = new LinkedHashMap<>();
         reports.forEach((host, report) -> report.checks().stream()
                 .filter(check -> check.state() == CheckState.WARNING
                         && (ownReasons(report).isEmpty() || isPreflightWithoutDiagnosis(check, report)))
+                .map(check -> firstByText.computeIfAbsent(check.id() + " " + check.message(), ignored -> check))
                 .forEach(check -> hostsByCheck
                         .computeIfAbsent(check, ignored -> new ArrayList<>())
                         .add(host)));

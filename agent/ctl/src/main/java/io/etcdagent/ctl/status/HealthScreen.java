@@ -251,6 +251,10 @@ final class HealthScreen {
         if (problems.isEmpty() || warning.is(ReasonKind.AGENT)) {
             return true;
         }
+        if (warning.is(ReasonKind.CHECK)) {
+            // Only counted, like the checks of this host.
+            return false;
+        }
         List<String> quoted = problems.stream()
                 .flatMap(problem -> Stream.ofNullable(problem.logLine()))
                 .toList();

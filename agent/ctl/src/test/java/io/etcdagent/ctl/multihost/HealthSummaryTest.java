@@ -100,4 +100,21 @@ class HealthSummaryTest {
                         List.of(Step.here(text, Show.PROGRESS), Step.at(Place.named("e2"), text, Show.CAUSE), rebuild),
                         List.of(Step.at(Place.named("e1"), text), rebuild))));
     }
+
+    @Test
+    void merge_publishedWarning_isKeptOnlyForHostThatWasNotAsked() throws CommandException {
+        Terminal terminal =
+                new Terminal(System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false);
+        EtcdAgentCtl ctl =
+                new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", "ssh://e1,ssh://e2"), InstantSource.system());
+        try {
+            Reason asked = Reason.warning(ReasonKind.CHECK, "On e2.").about(List.of("e2"));
+            Reason other = Reason.warning(ReasonKind.CHECK, "On e3.").about(List.of("e3"));
+            Map<AgentHost, HealthReport> reports = new LinkedHashMap<>();
+            ctl.hosts().forEach(host -> reports.put(host, report(host.name(), List.of()).withReasons(List.of(asked, other))));
+            assertEquals(List.of(other), HealthSummary.merge(reports, List.of(), ctl).reasons());
+        } finally {
+            ctl.close();
+        }
+    }
 }

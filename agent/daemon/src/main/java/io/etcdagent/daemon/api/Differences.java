@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.backup.Backups;
+
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
@@ -14,7 +16,6 @@ import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -69,15 +70,18 @@ public final class Differences {
 
     /** Returns this host's settings for {@link AgentView#settings}. Those of etcd are left out if they are not certain. */
     public static Map<String, String> localSettings(
-            Optional<LocalMember> member, boolean guarded, Optional<Duration> backupInterval) {
+            Optional<LocalMember> member, boolean guarded, Backups.BackupConfig backups) {
         Map<String, String> values = new TreeMap<>();
         values.put(AgentView.GUARD, onOrOff(guarded));
         values.put(
                 AgentView.BACKUP_INTERVAL,
-                backupInterval
+                backups.interval()
                         .map(interval ->
                                 interval.toString().substring("PT".length()).toLowerCase(Locale.ROOT))
                         .orElse("off"));
+        if (backups.external()) {
+            values.put(AgentView.EXTERNAL_BACKUPS, "on");
+        }
         member.filter(local -> local.settings().isCertain()).ifPresent(local -> {
             EtcdSettings settings = local.settings();
             TIMEOUTS.forEach((name, fallback) ->
@@ -108,11 +112,12 @@ public final class Differences {
         }
     }
 
-    /** Returns the check if anything differs. Does not block. */
-    Optional<CheckView> check(ClusterView view) {
-        return compare(agents, view);
+    /** Returns the registered agents as last read. Does not block. */
+    List<AgentView> agents() {
+        return agents;
     }
 
+    /** Returns the check if anything differs. */
     static Optional<CheckView> compare(List<AgentView> agents, ClusterView view) {
         List<String> sentences = new ArrayList<>();
         for (Map.Entry<String, String> setting : NAMES) {

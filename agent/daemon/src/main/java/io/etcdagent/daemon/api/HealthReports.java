@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.observation.monitor.IncidentHistory;
+import io.etcdagent.protocol.AgentView;
 
 import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.assessment.Assessment;
@@ -116,6 +117,10 @@ public record HealthReports(
                         .isPresent();
         warning.ifPresent(
                 message -> reasons.add(Reason.warning(ReasonKind.AGENT, message).consequenceIf(repeated)));
+        List<AgentView> agents = differences.agents();
+        reasons.addAll(PublishedWarnings.describe(agents, view, checks));
+        // An operation that replaces a member leaves two voters for a while.
+        boolean idle = cached.state() instanceof CachedDisruption.State.Absent && operations.current().isEmpty();
         List<MemberFinding> findings = findings(view);
         List<NextStep> remedies = new ArrayList<>();
         problems.forEach(problem -> remedies.addAll(problem.next()));
@@ -145,7 +150,9 @@ public record HealthReports(
                 Stream.of(
                                 checks.stream(),
                                 otherClusters.check().stream(),
-                                differences.check(view).filter(check -> rollout == null).stream())
+                                ClusterChecks.voters(view, agentProblems.identity().settings(), spelling).filter(check -> idle).stream(),
+                                ClusterChecks.backupSchedule(agents, view).stream(),
+                                Differences.compare(agents, view).filter(check -> rollout == null).stream())
                         .flatMap(stream -> stream)
                         .toList(),
                 steps,

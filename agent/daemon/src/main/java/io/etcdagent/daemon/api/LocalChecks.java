@@ -19,7 +19,8 @@ public record LocalChecks(
         return Stream.of(
                         node.checks().stream(),
                         preflight.latestChecks().stream(),
-                        backups.check(spelling).stream(),
+                        preflight.setupWarnings().stream(),
+                        backups.checks(spelling).stream(),
                         Stream.of(guard.check()))
                 .flatMap(Function.identity())
                 .toList();

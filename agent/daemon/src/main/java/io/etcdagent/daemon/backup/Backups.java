@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.backup;
 
+import io.etcdagent.daemon.observation.resources.HostWarning;
+
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
@@ -83,8 +85,9 @@ public final class Backups implements AutoCloseable {
      * The backup settings.
      *
      * @param interval the backup interval, or empty for on-demand backups only
+     * @param external whether the interval is explicitly {@code off}, because another tool takes the backups
      */
-    public record BackupConfig(Optional<Duration> interval, Path directory, BackupFiles.Retention retention) {}
+    public record BackupConfig(Optional<Duration> interval, boolean external, Path directory, BackupFiles.Retention retention) {}
 
     /**
      * The latest verified backup of the cluster, as stored in etcd.
@@ -116,7 +119,7 @@ public final class Backups implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(Backups.class);
 
-    private static final String BACKUP_RATIONALE =
+    public static final String BACKUP_RATIONALE =
             "If a quorum of disks is lost, all writes since the latest backup are lost.";
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
@@ -829,58 +832,52 @@ public final class Backups implements AutoCloseable {
                         new BackupStatus(interval, age(), describeErrors().isPresent()));
     }
 
-    /** Returns the health check for the age of the latest backup. Never blocks. */
-    public Optional<CheckView> check(Spelling spelling) {
-        if (config.interval().isEmpty() && cachedBackup.latest().isEmpty() && backups.isEmpty()) {
-            // Not a warning, because another tool may take the backups.
-            return Optional.of(new CheckView(
-                    "backup-age",
-                    CheckState.UNKNOWN,
-                    "This agent knows of no backup. To schedule backups, set ETCD_AGENT_BACKUP_INTERVAL.",
-                    null,
-                    null,
-                    "seconds",
-                    BACKUP_RATIONALE,
-                    List.of()));
+    /** Returns the checks of scheduled backups: this host's errors, if any, and the backup's age. Never blocks. */
+    public List<CheckView> checks(Spelling spelling) {
+        Duration interval = config.interval().orElse(null);
+        if (interval == null) {
+            return List.of();
         }
-        return status().map(status -> {
-            double maxAgeSeconds = 2.0 * status.interval().toSeconds();
-            boolean overdue = status.age().toSeconds() > maxAgeSeconds;
-            String latest = cachedBackup
-                    .latest()
-                    .map(backup -> "The latest backup of the cluster started at "
-                            + Instant.parse(backup.startedAt()).truncatedTo(ChronoUnit.SECONDS) + " on " + backup.host()
-                            + ".")
-                    .orElse(
-                            cachedBackup.modRevision() < 0
-                                    ? "The record of the latest backup has not been read yet."
-                                    : "The cluster has no recorded backup.");
-            boolean degraded = overdue || status.failing();
-            return new CheckView(
-                    "backup-age",
-                    degraded ? CheckState.WARNING : CheckState.OK,
-                    describeErrors()
-                                    .map(reason -> "On this node: " + reason + (reason.endsWith(".") ? " " : ". "))
-                                    .orElse("")
-                            + latest,
-                    (double) status.age().toSeconds(),
-                    maxAgeSeconds,
-                    "seconds",
-                    BACKUP_RATIONALE,
-                    degraded ? spelling.spell(remedy(overdue)) : List.of());
-        });
+        List<CheckView> checks = new ArrayList<>();
+        Step findCause = Step.here("To find the cause", new Shell("journalctl -u etcd-agent -g '[Bb]ackup'"));
+        RevisionDrop drop = revisionDrop;
+        Step remedy = drop == null
+                ? findCause
+                : Steps.previewRebuild(
+                        Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(Path.of(drop.higherBackup())));
+        describeErrors()
+                .ifPresent(errors -> checks.add(CheckView.warning(
+                        HostWarning.BACKUP_ERRORS.wireName(),
+                        errors.endsWith(".") ? errors : errors + ".",
+                        BACKUP_RATIONALE,
+                        spelling.spell(remedy))));
+
+        double ageSeconds = (double) age().toSeconds();
+        double maxAgeSeconds = 2.0 * interval.toSeconds();
+        boolean overdue = ageSeconds > maxAgeSeconds;
+        Step backUpNow = Step.here("To create a backup now", Call.of(Call.Kind.BACK_UP));
+        checks.add(new CheckView(
+                HostWarning.BACKUP_AGE.wireName(),
+                overdue ? CheckState.WARNING : CheckState.OK,
+                describeLatest(),
+                ageSeconds,
+                maxAgeSeconds,
+                "seconds",
+                BACKUP_RATIONALE,
+                overdue ? spelling.spell(List.of(findCause, backUpNow)) : List.of()));
+        return checks;
     }
 
-    private List<Step> remedy(boolean overdue) {
-        RevisionDrop drop = revisionDrop;
-        if (drop != null) {
-            return List.of(Steps.previewRebuild(
-                    Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(Path.of(drop.higherBackup()))));
-        }
-        Step findCause = Step.here("To find the cause", new Shell("journalctl -u etcd-agent -g '[Bb]ackup'"));
-        return overdue || lastError != null
-                ? List.of(findCause, Step.here("To create a backup now", Call.of(Call.Kind.BACK_UP)))
-                : List.of(findCause);
+    private String describeLatest() {
+        return cachedBackup
+                .latest()
+                .map(backup -> "The latest backup of the cluster started at "
+                        + Instant.parse(backup.startedAt()).truncatedTo(ChronoUnit.SECONDS) + " on " + backup.host()
+                        + ".")
+                .orElse(
+                        cachedBackup.modRevision() < 0
+                                ? "The record of the latest backup has not been read yet."
+                                : "The cluster has no recorded backup.");
     }
 
     @Override

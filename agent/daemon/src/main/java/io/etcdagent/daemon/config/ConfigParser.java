@@ -190,8 +190,12 @@ final class ConfigParser {
     }
 
     private Backups.BackupConfig backups() {
+        boolean external = value(Setting.BACKUP_INTERVAL).strip().equals("off");
         return new Backups.BackupConfig(
-                parseOptional(Setting.BACKUP_INTERVAL, ConfigParser::parseBackupPeriod, DURATION_FORMAT),
+                external
+                        ? Optional.empty()
+                        : parseOptional(Setting.BACKUP_INTERVAL, ConfigParser::parseBackupPeriod, DURATION_FORMAT + ", or off"),
+                external,
                 optionalPath(Setting.BACKUP_DIR).orElseGet(() -> Path.of(value(Setting.STATE_DIR), "backups")),
                 parse(
                         Setting.BACKUP_RETENTION,

@@ -24,7 +24,7 @@ public enum Setting {
     VERIFY_TIMEOUT("300", "Time limit for a restarted member to become healthy and catch up, in seconds."),
     HOOK_TIMEOUT(
             "600", "Time limit for a restart hook, in seconds. On timeout, the hook is killed and etcd is started."),
-    BACKUP_INTERVAL("", "Backup interval, such as 6h. If set on several hosts, only one of them creates each backup."),
+    BACKUP_INTERVAL("", "Backup interval, such as 6h, or off if you have your own. Only one host creates each backup."),
     BACKUP_DIR("", "Directory for the backups taken on this host."),
     BACKUP_RETENTION(
             "4,2d",
@@ -96,7 +96,7 @@ public enum Setting {
     public String defaultDescription() {
         return switch (this) {
             case ENDPOINT, CACERT, CERT, KEY -> "Default: discovered from etcd's configuration";
-            case BACKUP_INTERVAL -> "Default: no scheduled backups";
+            case BACKUP_INTERVAL -> "Default: no scheduled backups, and a warning";
             case BACKUP_DIR -> "Default: " + STATE_DIR.defaultValue + "/backups";
             case DEFRAGMENT_WINDOW, LISTEN, METRICS_LISTEN -> "Default: disabled";
             default -> "Default: " + (defaultValue.isEmpty() ? "none" : defaultValue);

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.backup;
 
+
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -175,7 +176,7 @@ class BackupsTest {
         EtcdFailover etcd = new EtcdFailover(List::of, callTimeout, time::nanos);
         SharedState cache = new SharedState(etcd, keys, callTimeout, callTimeout, time);
         return new Backups(
-                new Backups.BackupConfig(Optional.empty(), DIRECTORY, RETENTION),
+                new Backups.BackupConfig(Optional.empty(), false, DIRECTORY, RETENTION),
                 files,
                 new BackupHooks(DIRECTORY, new FakeHooks(), time),
                 member -> (EtcdConnection) Proxy.newProxyInstance(

@@ -92,6 +92,13 @@ class AgentConfigTest {
     }
 
     @Test
+    void parse_backupIntervalOff_declaresExternalBackups() {
+        Backups.BackupConfig backups = config(Map.of("ETCD_AGENT_BACKUP_INTERVAL", "off")).backups();
+        assertEquals(Optional.empty(), backups.interval());
+        assertTrue(backups.external());
+    }
+
+    @Test
     void parse_noSettings_usesDefaults() {
         assertEquals(
                 new AgentConfig(
@@ -107,7 +114,7 @@ class AgentConfigTest {
                         Duration.ofSeconds(300),
                         Duration.ofSeconds(600),
                         new Backups.BackupConfig(
-                                Optional.empty(),
+                                Optional.empty(), false,
                                 Path.of("/var/lib/etcd-agent/backups"),
                                 new Retention(4, Duration.ofDays(2))),
                         Optional.empty(),
@@ -167,7 +174,7 @@ class AgentConfigTest {
                         Duration.ofDays(1),
                         Duration.ofSeconds(30),
                         new Backups.BackupConfig(
-                                Optional.of(Duration.ofHours(6)),
+                                Optional.of(Duration.ofHours(6)), false,
                                 Path.of("/b"),
                                 new Retention(10, Duration.ofMinutes(90))),
                         Optional.of(MaintenanceWindow.parse("Sun 02:00-05:00 UTC")),

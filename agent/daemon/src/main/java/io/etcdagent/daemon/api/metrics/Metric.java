@@ -97,6 +97,7 @@ public record Metric(String type, String name, List<String> labels, String help)
                 Size of the file system that holds etcd's data or WAL.
             gauge etcd_agent_check_state{check, state}
                 1 for the state of each health check, otherwise 0. The thresholds are agent settings.
+                Some checks, such as backup-schedule and voters, are present only while they warn.
 
             counter process_cpu_seconds_total
                 User and system CPU time of the agent.

@@ -383,16 +383,18 @@ public final class FindingExchange implements AutoCloseable {
         return idle ? IDLE_INTERVAL : MIN_DURATION;
     }
 
-    /** Returns the first cause, and whatever adds to it that only this host can know. */
+    /** Returns the first cause, and whatever adds to it that only this host can know, or else all warnings. */
     private static List<Finding> select(Optional<Finding> diagnosis, List<Finding> measured) {
         Optional<Finding> first = diagnosis.or(() -> measured.stream()
                 .filter(finding -> !finding.symptom().isEvidence())
                 .findFirst());
+        boolean onlyWarnings = first.filter(finding -> finding.is(Symptom.Category.WARNING)).isPresent();
         return Stream.concat(
                         first.stream(),
                         measured.stream()
                                 .filter(finding -> finding.symptom().isEvidence()
-                                        || finding.symptom().isOwnAddress()))
+                                        || finding.symptom().isOwnAddress()
+                                        || (onlyWarnings && finding.is(Symptom.Category.WARNING))))
                 .distinct()
                 .limit(MAX_ENTRIES)
                 .toList();

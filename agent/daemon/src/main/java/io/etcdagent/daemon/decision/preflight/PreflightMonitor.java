@@ -47,6 +47,7 @@ public final class PreflightMonitor implements AutoCloseable {
     private final Runnable rememberVolumes;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
+    private final SetupChecks setup;
     private final Spelling spelling;
     private final Supplier<ClusterView> cluster;
     private final Time time;
@@ -71,11 +72,13 @@ public final class PreflightMonitor implements AutoCloseable {
             Runnable rememberVolumes,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
+            SetupChecks setup,
             Spelling spelling,
             Supplier<ClusterView> cluster,
             Time time) {
         this.rememberVolumes = rememberVolumes;
         this.pendingRestart = pendingRestart;
+        this.setup = setup;
         this.spelling = spelling;
         this.preflight = preflight;
         this.cluster = cluster;
@@ -102,6 +105,7 @@ public final class PreflightMonitor implements AutoCloseable {
         latestReport = preflight.get();
         CheckView view = toView(latestReport, cluster.get(), spelling);
         preflightCheck = view;
+        setup.update();
         requests.forEach(Time.Signal::raise);
         return switch (view.state()) {
             case OK, UNKNOWN -> CHECK_INTERVAL;
@@ -128,6 +132,7 @@ public final class PreflightMonitor implements AutoCloseable {
      * too, because it may have been started on the wrong data. Must be called after each health check.
      */
     public void onHealthCheck(ClusterView view, Optional<UnitState> unit) {
+        setup.onHealthCheck(view, unit);
         Optional<String> isolated = unit.flatMap(UnitState::invocationId)
                 .filter(id -> view.localFault()
                         .filter(fault -> fault.symptom() == Symptom.ETCD_CANNOT_CONNECT)
@@ -169,6 +174,11 @@ public final class PreflightMonitor implements AutoCloseable {
                 && view.status(id).isEmpty();
         Finding down = Finding.of(Symptom.DOWN, id, new Detail.Cause(DiagnosisId.ROLLED_BACK));
         return rolledBack ? Stream.concat(Stream.of(down), critical) : critical;
+    }
+
+    /** Returns the warnings of the {@link SetupChecks}. */
+    public List<CheckView> setupWarnings() {
+        return setup.warnings();
     }
 
     public PreflightReport latestReport() {

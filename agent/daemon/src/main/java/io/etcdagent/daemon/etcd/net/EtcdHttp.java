@@ -104,7 +104,7 @@ public class EtcdHttp {
      * @param timeout the limit for the entire request, excluding DNS resolution
      */
     public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {
-        return exchange(endpoint, "/metrics", timeout, true, (response, roundTrip) -> {
+        return exchange(endpoint, "/metrics", "", timeout, true, (response, roundTrip) -> {
             byte[] start = response.readNBytes("HTTP/1.0 200 ".length());
             Matcher status = STATUS_LINE.matcher(new String(start, StandardCharsets.ISO_8859_1));
             if (!status.lookingAt()) {
@@ -144,7 +144,7 @@ public class EtcdHttp {
      */
     public ProbeResponse probe(URI endpoint, String path, int padding, Duration timeout) throws ProbeException {
         String target = padding == 0 ? path : path + "?" + "x".repeat(padding);
-        return exchange(endpoint, target, timeout, false, (response, roundTrip) -> {
+        return exchange(endpoint, target, "", timeout, false, (response, roundTrip) -> {
             byte[] start = new byte[512];
             int length = response.read(start);
             if (length < 0) {
@@ -154,7 +154,17 @@ public class EtcdHttp {
         });
     }
 
-    private <T> T exchange(URI endpoint, String path, Duration timeout, boolean requireCa, ResponseReader<T> reader)
+    /**
+     * Returns the first 64 KiB of the response to a request.
+     *
+     * @param body the ASCII body of a POST, or empty for a GET
+     */
+    public ProbeResponse request(URI endpoint, String path, String body, Duration timeout) throws ProbeException {
+        return exchange(endpoint, path, body, timeout, true, (response, roundTrip) ->
+                new ProbeResponse(roundTrip, new String(response.readNBytes(64 << 10), StandardCharsets.ISO_8859_1)));
+    }
+
+    private <T> T exchange(URI endpoint, String path, String body, Duration timeout, boolean requireCa, ResponseReader<T> reader)
             throws ProbeException {
         Deadline deadline = Deadline.after(timeout, nanoClock);
         Stage stage = Stage.RESOLVE;
@@ -175,7 +185,9 @@ public class EtcdHttp {
                     ? wrapWithTls(plainSocket, host(endpoint), address.getPort(), requireCa)
                     : plainSocket;
             // With TLS, the first write performs the handshake.
-            String request = "GET " + path + " HTTP/1.0\r\nHost: " + endpoint.getRawAuthority() + "\r\n\r\n";
+            String request = (body.isEmpty() ? "GET " : "POST ") + path + " HTTP/1.0\r\nHost: "
+                    + endpoint.getRawAuthority() + (body.isEmpty() ? "" : "\r\nContent-Length: " + body.length())
+                    + "\r\n\r\n" + body;
             socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
             stage = Stage.RESPONSE;
             return reader.read(socket.getInputStream(), roundTrip);

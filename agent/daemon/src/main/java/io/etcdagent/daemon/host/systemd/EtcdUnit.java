@@ -6,7 +6,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 
-/** Controls the local etcd service. Each method queries the service manager with its own timeout; nothing is cached. */
+/** Controls the local etcd service. Unless noted, each method queries the service manager, with its own timeout. */
 public interface EtcdUnit {
 
     /** Returns the unit name, such as {@code etcd.service}. */
@@ -75,6 +75,11 @@ public interface EtcdUnit {
     /** Returns whether the unit must be enabled before it starts at boot. */
     default boolean isDisabled() throws UnitException {
         return false;
+    }
+
+    /** Returns false if nothing starts the unit at boot. The answer is reused until the units have changed. */
+    default boolean mayStartAtBoot() throws UnitException {
+        return true;
     }
 
     /** Returns whether a job for the unit is queued or running, such as a stop that waits for another unit. */

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.daemon.host.files.Fingerprint;
+import java.util.HashSet;
+
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.UnitSpelling;
@@ -66,11 +69,21 @@ public final class SystemdUnit implements EtcdUnit {
     private static final Set<String> DISABLED_STATES =
             Set.of("disabled", "enabled-runtime", "linked", "linked-runtime");
 
+    /** The properties that list the units which start a unit. Older versions of systemd lack some of them. */
+    private static final List<String> STARTED_BY = List.of("WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy");
+
+    /** The directories that change with a daemon-reload, and when a service is enabled without one. */
+    private static final List<String> ENABLEMENT_DIRECTORIES =
+            List.of("/run/systemd", "/etc/systemd/system/multi-user.target.wants");
+
+    private record Enablement(List<Fingerprint> inputs, boolean mayStartAtBoot) {}
+
     private final UnitName unit;
     private final Systemctl systemctl;
     private final Journalctl journalctl;
     private final Path controlGroups;
     private final RescueTimer rescueTimer;
+    private volatile Enablement enablement = new Enablement(List.of(), true);
 
     /**
      * Creates an instance without contacting systemd.
@@ -147,18 +160,59 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     @Override
+    public boolean mayStartAtBoot() throws UnitException {
+        List<Fingerprint> inputs = ENABLEMENT_DIRECTORIES.stream().map(Path::of).map(Fingerprint::of).toList();
+        if (!enablement.inputs().equals(inputs)) {
+            enablement = new Enablement(inputs, mayStartAtBoot(unit.value(), new HashSet<>()));
+        }
+        return enablement.mayStartAtBoot();
+    }
+
+    /**
+     * Returns false if the unit and all that would start it are disabled. Unlike {@link #isDisabled}, it assumes that a
+     * program which has enabled a unit at runtime does so at every boot.
+     */
+    private boolean mayStartAtBoot(String name, Set<String> visited) throws UnitException {
+        UnitName candidate;
+        try {
+            candidate = new UnitName(name);
+        } catch (IllegalArgumentException e) {
+            // A device, for example, which needs no enabling.
+            return true;
+        }
+        ServiceProperties properties = ServiceProperties.read(
+                systemctl, candidate, Stream.concat(Stream.of("UnitFileState"), STARTED_BY.stream()).toList());
+        if (!Set.of("disabled", "linked").contains(properties.get("UnitFileState"))) {
+            return true;
+        }
+        for (String property : STARTED_BY) {
+            for (String starter : splitNames(properties.values().getOrDefault(property, ""))) {
+                if (visited.add(starter) && mayStartAtBoot(starter, visited)) {
+                    return true;
+                }
+            }
+        }
+        return false;
+    }
+
+    @Override
     public List<String> boundUnits() throws UnitException {
         String boundBy =
                 ServiceProperties.read(systemctl, unit, List.of("BoundBy")).get("BoundBy");
-        // systemctl quotes a name that has a backslash, and doubles the backslash.
-        String names = boundBy.replace("\"", "").replace("\\\\", "\\");
         List<String> running = new ArrayList<>();
-        for (String name : names.split(" ", -1)) {
-            if (!name.isEmpty() && mayBeRunning(name)) {
+        for (String name : splitNames(boundBy)) {
+            if (mayBeRunning(name)) {
                 running.add(name);
             }
         }
         return running.stream().sorted().toList();
+    }
+
+    /** Splits a list of units. systemctl quotes a name that has a backslash, and doubles the backslash. */
+    private static List<String> splitNames(String list) {
+        return Stream.of(list.replace("\"", "").replace("\\\\", "\\").split(" ", -1))
+                .filter(name -> !name.isEmpty())
+                .toList();
     }
 
     private boolean mayBeRunning(String name) throws UnitException {

@@ -207,7 +207,7 @@ public enum Symptom implements WireEnum {
     /** Returns whether the host that has it reports it as a health check. */
     public boolean isCheck() {
         return switch (this) {
-            case MEMORY, OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY -> true;
+            case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY -> true;
             default -> false;
         };
     }

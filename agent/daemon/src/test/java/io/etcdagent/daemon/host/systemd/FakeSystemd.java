@@ -24,7 +24,8 @@ record FakeSystemd(Path directory) {
             echo "$@" >>calls
             [ ! -e "fail-$2" ] || { cat "fail-$2" >&2; exit 1; }
             [ ! -e "after-$2" ] || cp "after-$2" unit
-            [ "$2" != show ] || cat unit
+            for name; do :; done
+            [ "$2" != show ] || if [ -e "unit-$name" ]; then cat "unit-$name"; else cat unit; fi
             """;
 
     static FakeSystemd create(Path parent, String journalctl) throws IOException {
@@ -67,6 +68,11 @@ record FakeSystemd(Path directory) {
     /** Sets the unit's current properties. */
     void setProperties(Map<String, String> properties) throws IOException {
         write("unit", properties);
+    }
+
+    /** Sets the properties of another unit. */
+    void setProperties(String name, Map<String, String> properties) throws IOException {
+        write("unit-" + name, properties);
     }
 
     /** Sets the properties that the unit has after the given systemctl command. */

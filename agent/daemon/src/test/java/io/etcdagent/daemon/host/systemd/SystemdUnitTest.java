@@ -302,4 +302,21 @@ class SystemdUnitTest {
             assertEquals(List.of("latest"), unit().invocationLog(100));
         }
     }
+
+    @ParameterizedTest
+    @CsvSource({
+        "enabled, '', true", "static, '', true", "indirect, '', true", "alias, '', true", "generated, '', true",
+        "enabled-runtime, '', true", "disabled, '', false", "linked, '', false", "disabled, cycle.service, false",
+        "disabled, cycle.service patroni.service, true", "disabled, dev-sdb.device, true"
+    })
+    void mayStartAtBoot_followsStateAndUnitsThatWantIt(String state, String wantedBy, boolean expected) throws Exception {
+        systemd.setProperties(Map.of("UnitFileState", state, "WantedBy", wantedBy));
+        systemd.setProperties("patroni.service", Map.of("UnitFileState", "enabled"));
+        SystemdUnit unit = unit();
+        assertEquals(expected, unit.mayStartAtBoot());
+
+        List<String> calls = systemd.calls();
+        assertEquals(expected, unit.mayStartAtBoot());
+        assertEquals(calls, systemd.calls());
+    }
 }

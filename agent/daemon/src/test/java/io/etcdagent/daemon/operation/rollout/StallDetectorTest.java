@@ -34,7 +34,7 @@ final class StallDetectorTest {
     private Rollout rollout = RolloutFixture.rollout("r1").withRevision(7);
 
     private void registerAgent(MemberId member) {
-        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", null, null));
+        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", null, null, null));
     }
 
     /** Polls for the given duration and returns whether the detector paused the rollout. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation.etcd;
 
+
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
@@ -72,6 +73,11 @@ public final class SimulatedSockets extends Network {
                         + "\netcd_server_quota_backend_bytes " + node.settings().quotaBytes()
                         + etcd.network().peerMetrics(node);
                 return page.lines().filter(sample.asMatchPredicate()).toList();
+            }
+
+            @Override
+            public ProbeResponse request(URI endpoint, String path, String body, Duration timeout) {
+                return new ProbeResponse(Duration.ZERO, path.startsWith("/v3") ? "HTTP/1.0 200" : "HTTP/1.0 404");
             }
 
             @Override

@@ -75,7 +75,7 @@ public final class SimulatedAgent {
         ClusterAccess cluster = agent.cluster();
         return new Backups(
                 new Backups.BackupConfig(
-                        Optional.of(interval), files.directory(), new BackupFiles.Retention(1, interval)),
+                        Optional.of(interval), false, files.directory(), new BackupFiles.Retention(1, interval)),
                 files,
                 newBackupHooks(),
                 nameOrId -> cluster.connection(""),

@@ -75,6 +75,7 @@ public final class SimulatedPlatform extends Platform {
                 HOOK_TIMEOUT,
                 new Backups.BackupConfig(
                         host.backupInterval(),
+                        host.backupInterval().isEmpty(),
                         path(SimulatedDisk.BACKUP_DIRECTORY),
                         new BackupFiles.Retention(4, Duration.ofDays(2))),
                 host.defragmentWindow(),

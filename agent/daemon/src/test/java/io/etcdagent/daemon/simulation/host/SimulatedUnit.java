@@ -497,6 +497,11 @@ public final class SimulatedUnit implements EtcdUnit {
     }
 
     @Override
+    public boolean mayStartAtBoot() {
+        return enabled;
+    }
+
+    @Override
     public boolean hasJob() throws UnitException {
         systemctl("show");
         return jobWaiting || stopping;

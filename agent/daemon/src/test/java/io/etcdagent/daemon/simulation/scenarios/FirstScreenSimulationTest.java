@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.simulation.host.SimulatedAgent;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -321,6 +325,34 @@ class FirstScreenSimulationTest {
                     Outcome.SUCCEEDED,
                     cluster.shell.run(cluster.host3, "etcd-agentctl recover").outcome());
             cluster.fixture.settle();
+            assertEquals(List.of(), cluster.health(cluster.host1).reasons());
+        });
+    }
+
+    @Test
+    void warningOfOneHost_isWrittenOnceShownByOthersAndExpiresWithItsAgent() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            EtcdConnection etcd = cluster.fixture.etcd
+                    .connections("host1", scheduler.newProcess("etcdctl"))
+                    .get(cluster.host1.agentEndpoint());
+            String agents = SimulatedAgent.KEYS.agents();
+            assertEquals(List.of(), cluster.health(cluster.host1).reasons());
+            cluster.host3.unit().setEnabled(false);
+            cluster.sleep(Duration.ofMinutes(6));
+
+            HealthReport report = cluster.health(cluster.host1);
+            assertEquals(Verdict.HEALTHY, report.verdict());
+            assertEquals(
+                    List.of("On host3, etcd will not start at boot. Run health there."),
+                    messages(report, Impact.WARNING));
+            String key = agents + cluster.host3.data().orElseThrow().memberId().hex();
+            KeyValue registration = etcd.get(key, Duration.ofSeconds(5)).orElseThrow();
+            cluster.sleep(Duration.ofMinutes(6));
+            assertEquals(Optional.of(registration), etcd.get(key, Duration.ofSeconds(5)));
+
+            cluster.host3.crash(Duration.ofHours(1));
+            cluster.sleep(Duration.ofMinutes(1));
             assertEquals(List.of(), cluster.health(cluster.host1).reasons());
         });
     }

@@ -1,0 +1,77 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.daemon.observation.cluster.Symptom;
+
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
+import java.util.List;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.protocol.NextStep;
+import java.util.Optional;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.decision.steps.Steps;
+
+import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Step;
+
+/** The warnings about the cluster as a whole, which every agent derives by itself. Performs no I/O. */
+final class ClusterChecks {
+    private ClusterChecks() {}
+
+    /** Warns if no member's agent schedules backups, unless one of them has turned them off explicitly. */
+    static Optional<CheckView> backupSchedule(List<AgentView> agents, ClusterView view) {
+        List<AgentView> listed = agents.stream()
+                .filter(agent -> view.find(MemberId.parse(agent.memberId())).isPresent())
+                .toList();
+        // Until this agent has registered, its own setting is missing from the list.
+        boolean registered =
+                listed.stream().anyMatch(agent -> view.localId().equals(Optional.of(MemberId.parse(agent.memberId()))));
+        boolean unset = listed.stream()
+                .allMatch(agent -> agent.setting(AgentView.BACKUP_INTERVAL).equals(Optional.of("off"))
+                        && agent.setting(AgentView.EXTERNAL_BACKUPS).isEmpty());
+        if (!registered || !unset) {
+            return Optional.empty();
+        }
+        return Optional.of(CheckView.warning(
+                "backup-schedule",
+                "No backup is scheduled.",
+                Backups.BACKUP_RATIONALE,
+                NextStep.at(
+                        Place.EVERY_HOST,
+                        "Set ETCD_AGENT_BACKUP_INTERVAL in /etc/default/etcd-agent to 6h, or to off if you have your"
+                                + " own backups. To apply it",
+                        ControlAgent.RESTART)));
+    }
+
+    /** Warns of a cluster with two voters, unless a member is down or still joining, which is a problem instead. */
+    static Optional<CheckView> voters(ClusterView view, Optional<LocalMember> settings, Spelling spelling) {
+        List<Member> voters = view.servingVoters();
+        List<Member> others = view.members().stream()
+                .flatMap(list -> list.members().stream())
+                .filter(member -> !voters.contains(member))
+                .toList();
+        if (voters.size() != 2 || view.localMember().isEmpty() || !others.stream().allMatch(view::isStandby)) {
+            return Optional.empty();
+        }
+        String message = "The cluster has only two voters";
+        // A finding about a removed member already has the step that brings it back.
+        List<Step> steps = view.findings().stream().anyMatch(finding -> finding.symptom() == Symptom.UNLISTED)
+                ? List.of()
+                : List.of(Steps.join(voters).withPurpose("To add a third").on(Place.NEW_HOST));
+        if (!others.isEmpty()) {
+            Member learner = others.get(0);
+            message += ": " + NextStep.sanitizeName(learner.hostName()) + " is still a learner";
+            steps = List.of(Step.here(
+                    "To promote it",
+                    EtcdctlCommand.of(view, settings).with("member", "promote", learner.id().hex())));
+        }
+        return Optional.of(CheckView.warning(
+                "voters", message + ".", "Two voters lose the quorum if either one fails.", spelling.spell(steps).toArray(NextStep[]::new)));
+    }
+}

@@ -1,0 +1,88 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.protocol.AgentView;
+import java.util.ArrayList;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import java.util.stream.Collectors;
+import java.util.Comparator;
+import io.etcdagent.daemon.host.time.Deadline;
+import java.time.Duration;
+import io.etcdagent.daemon.observation.resources.HostWarning;
+import java.util.List;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.protocol.NextStep;
+import org.jspecify.annotations.Nullable;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.protocol.WireEnum;
+
+/**
+ * Selects the warnings for this agent's registration, and describes those of the other agents. A registration is
+ * written only when it changes, and expires with its agent. It is untrusted, so it only selects among fixed sentences.
+ */
+public final class PublishedWarnings {
+    /** The time between evaluations, which also limits the writes for a value that hovers around its threshold. */
+    private static final Duration INTERVAL = Duration.ofSeconds(15);
+
+    private final LocalChecks checks;
+    private final Time time;
+
+    // Confined to the registry's thread.
+    private Deadline nextEvaluation;
+    private List<String> ids = List.of();
+
+    public PublishedWarnings(LocalChecks checks, Time time) {
+        this.checks = checks;
+        this.time = time;
+        this.nextEvaluation = time.after(Duration.ZERO);
+    }
+
+    /** Returns the value for {@link AgentView#warnings}. It stays the same while etcd would reject a write. */
+    public @Nullable List<String> select(ClusterView view) {
+        if (nextEvaluation.isExpired() && view.alarms().isEmpty() && view.quorum() == Quorum.SERVING) {
+            nextEvaluation = time.after(INTERVAL);
+            ids = toWarnings(checks.latest()).stream().map(HostWarning::wireName).toList();
+        }
+        return ids.isEmpty() ? null : ids;
+    }
+
+    private static List<HostWarning> toWarnings(List<CheckView> checks) {
+        return checks.stream()
+                .filter(check -> check.state() == CheckState.WARNING || check.state() == CheckState.CRITICAL)
+                .flatMap(check -> WireEnum.find(HostWarning.values(), check.id()).stream())
+                .toList();
+    }
+
+    /**
+     * Returns one reason for each warning of the other serving members, unless a finding or a local check says the
+     * same. A member that does not serve is already reported as a problem.
+     */
+    static List<Reason> describe(List<AgentView> agents, ClusterView view, List<CheckView> localChecks) {
+        List<HostWarning> local = toWarnings(localChecks);
+        List<Reason> reasons = new ArrayList<>();
+        for (HostWarning warning : HostWarning.values()) {
+            List<Member> members = agents.stream()
+                    .filter(agent -> agent.hasWarning(warning.wireName()))
+                    .flatMap(agent -> view.find(MemberId.parse(agent.memberId())).stream())
+                    .filter(member -> !view.isLocal(member) && view.isServing(member))
+                    .filter(member -> view.findings().stream()
+                            .noneMatch(finding ->
+                                    finding.member().equals(member.id()) && warning.isCoveredBy(finding.symptom())))
+                    .sorted(Comparator.comparing(Member::hostName))
+                    .toList();
+            if (!members.isEmpty() && !(warning.isClusterWide() && local.contains(warning))) {
+                String hosts = members.stream()
+                        .map(member -> NextStep.sanitizeName(member.hostName()))
+                        .collect(Collectors.joining(", "));
+                reasons.add(Reason.warning(ReasonKind.CHECK, "On " + hosts + ", " + warning.summary() + ". Run health there.")
+                        .about(members.stream().map(member -> member.id().hex()).toList()));
+            }
+        }
+        return reasons;
+    }
+}

@@ -1,0 +1,103 @@
+package io.etcdagent.daemon.decision.preflight;
+
+import java.util.ArrayList;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.observation.resources.HostWarning;
+import java.util.List;
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import io.etcdagent.protocol.NextStep;
+import org.jspecify.annotations.Nullable;
+import java.util.Optional;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+
+import io.etcdagent.protocol.Action.Control;
+
+/**
+ * Finds what is wrong with the setup of a running member: it will not start at boot, its JSON gateway does not work, or
+ * it has data that backups omit. Runs on the thread of {@link PreflightMonitor}.
+ */
+public final class SetupChecks {
+    private static final Logger log = LoggerFactory.getLogger(SetupChecks.class);
+
+    /** One run of etcd. */
+    private record Invocation(Optional<String> id, String version) {}
+
+    private record Result(Invocation invocation, HttpApiProbe probe, List<CheckView> warnings) {}
+
+    private final EtcdUnit unit;
+    private final LocalIdentity identity;
+    private final EtcdHttp http;
+
+    /** Null unless the local etcd responds and is a member. A host that has left is not meant to start etcd. */
+    private volatile @Nullable Invocation current;
+
+    private volatile @Nullable Result latest;
+
+    public SetupChecks(EtcdUnit unit, LocalIdentity identity, EtcdHttp http) {
+        this.unit = unit;
+        this.identity = identity;
+        this.http = http;
+    }
+
+    void onHealthCheck(ClusterView view, Optional<UnitState> state) {
+        current = view.localMember()
+                .flatMap(member -> view.status(member.id()))
+                .map(status -> new Invocation(state.flatMap(UnitState::invocationId), status.version()))
+                .orElse(null);
+    }
+
+    /** Returns the warnings about the current run of etcd. Does not block. */
+    List<CheckView> warnings() {
+        Result result = latest;
+        return result != null && result.invocation().equals(current) ? result.warnings() : List.of();
+    }
+
+    void update() {
+        Invocation invocation = current;
+        if (invocation == null) {
+            return;
+        }
+        Result previous = latest;
+        HttpApiProbe probe =
+                previous != null && previous.invocation().equals(invocation) ? previous.probe() : new HttpApiProbe(http);
+        List<CheckView> warnings = new ArrayList<>();
+        if (!mayStartAtBoot()) {
+            warnings.add(CheckView.warning(
+                    HostWarning.START_AT_BOOT.wireName(),
+                    unit.name() + " will not start at boot.",
+                    "After a power failure, the cluster returns only if a quorum of its members starts.",
+                    unit.spelling().here("To enable it", Control.ENABLE)));
+        }
+        Optional<LocalMember> settings = identity.settings();
+        settings.flatMap(member -> probe.findGatewayFault(member, invocation.version()))
+                .ifPresent(fault -> warnings.add(CheckView.warning(
+                        HostWarning.JSON_GATEWAY.wireName(),
+                        "etcd's JSON gateway, which Patroni needs, " + (fault == HttpApiProbe.GatewayFault.OFF ? "is off." : "fails."),
+                        "Clients that use HTTP instead of gRPC fail, although etcdctl works.",
+                        unit.spelling().spell(fault.remedy()))));
+        if (settings.filter(probe::hasV2Data).isPresent()) {
+            warnings.add(CheckView.warning(
+                    HostWarning.V2_DATA.wireName(),
+                    "etcd has data of the v2 API, which backups omit.",
+                    "etcd's snapshots have only the data of the v3 API, so a restore loses the rest.",
+                    NextStep.manual("Move its clients to the v3 API, then delete the v2 keys and directories")));
+        }
+        latest = new Result(invocation, probe, List.copyOf(warnings));
+    }
+
+    private boolean mayStartAtBoot() {
+        try {
+            return unit.mayStartAtBoot();
+        } catch (UnitException e) {
+            log.debug("Cannot tell whether etcd starts at boot: {}", e.getMessage());
+            return true;
+        }
+    }
+}

@@ -1,0 +1,105 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import java.time.Duration;
+import org.junit.jupiter.params.provider.EnumSource;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.resources.HostWarning;
+import java.util.List;
+import java.util.Map;
+import io.etcdagent.protocol.NextStep;
+import java.util.Optional;
+import org.junit.jupiter.params.ParameterizedTest;
+import java.nio.file.Path;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import org.junit.jupiter.api.Test;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.Place;
+
+/** Tests the warnings that m1 derives from the registrations and the member list. */
+class WarningsTest {
+    private static final Map<String, String> UNSET = Map.of(AgentView.BACKUP_INTERVAL, "off");
+
+    private static AgentView agent(int number, Map<String, String> settings, String... warnings) {
+        return new AgentView(
+                ClusterFixture.id(number).hex(), "forged", "forged", "1", "now", null, settings, List.of(warnings));
+    }
+
+    private static List<String> describe(ClusterFixture cluster, String localCheck, AgentView... agents) {
+        return PublishedWarnings.describe(
+                        List.of(agents), cluster.cluster(), List.of(CheckView.warning(localCheck, "", "")))
+                .stream()
+                .map(Reason::message)
+                .toList();
+    }
+
+    @ParameterizedTest
+    @EnumSource(HostWarning.class)
+    void describe_sameWarningOnAllHosts_isOneLineAboutTheOthers(HostWarning warning) {
+        String id = warning.wireName();
+        List<String> lines =
+                describe(ClusterFixture.of(3), "", agent(3, UNSET, id, id), agent(2, UNSET, id), agent(1, UNSET, id));
+        assertEquals(List.of("On m2, m3, " + warning.summary() + ". Run health there."), lines);
+        assertTrue(("Warning: " + lines.get(0)).length() <= 80, lines::toString);
+    }
+
+    @Test
+    void describe_unknownIdOrUnlistedOrDownMember_isIgnored() {
+        assertEquals(List.of(), describe(ClusterFixture.of(3).unreachable(3), "",
+                agent(2, UNSET, "run-this"), agent(3, UNSET, "preflight"), agent(9, UNSET, "preflight")));
+    }
+
+    @Test
+    void describe_saidByFindingOrClusterWideCheck_isNotRepeated() {
+        ClusterFixture cluster = ClusterFixture.of(3).finding(Finding.of(Symptom.DISK_FREE, ClusterFixture.id(2)));
+        assertEquals(List.of(), describe(cluster, "v2-data", agent(2, UNSET, "disk-free", "v2-data")));
+        assertEquals(1, describe(cluster, "disk-free", agent(3, UNSET, "disk-free")).size());
+    }
+
+    private static boolean lacksSchedule(AgentView... agents) {
+        return ClusterChecks.backupSchedule(List.of(agents), ClusterFixture.of(3).cluster()).isPresent();
+    }
+
+    @Test
+    void backupSchedule_warnsUnlessOneMemberHasScheduleOrOff() {
+        Map<String, String> scheduled = Map.of(AgentView.BACKUP_INTERVAL, "6h");
+        Map<String, String> off = Differences.localSettings(Optional.empty(), false,
+                new Backups.BackupConfig(Optional.empty(), true, Path.of("/"), new BackupFiles.Retention(1, Duration.ZERO)));
+        assertTrue(lacksSchedule(agent(1, UNSET), agent(2, UNSET), agent(9, scheduled)));
+        assertFalse(lacksSchedule(agent(1, UNSET), agent(2, scheduled)));
+        assertFalse(lacksSchedule(agent(1, UNSET), agent(2, off)));
+        assertFalse(lacksSchedule(agent(2, UNSET)), "this agent has not registered yet");
+    }
+
+    private static Optional<CheckView> voters(ClusterFixture cluster) {
+        return ClusterChecks.voters(cluster.cluster(), Optional.empty(), ClusterFixture.SPELLING);
+    }
+
+    @Test
+    void voters_two_namesTheLearnerOrSuggestsJoin() {
+        CheckView check = voters(ClusterFixture.of(2).learner(3)).orElseThrow();
+        assertEquals("The cluster has only two voters: m3 is still a learner.", check.message());
+        assertTrue(NextStep.join(check.steps()).contains("member promote " + ClusterFixture.id(3).hex()));
+        assertEquals(Place.NEW_HOST, voters(ClusterFixture.of(2)).orElseThrow().steps().get(0).where());
+    }
+
+    @Test
+    void voters_otherSizeOrOutageOrJoinOrRetiredHost_isSilent() {
+        for (ClusterFixture cluster : List.of(
+                ClusterFixture.of(1),
+                ClusterFixture.of(3).learner(4),
+                ClusterFixture.of(3).unreachable(3),
+                ClusterFixture.of(2).unstarted(3, true),
+                ClusterFixture.withLeader(3, 2).removed(1))) {
+            assertEquals(Optional.empty(), voters(cluster));
+        }
+    }
+}
