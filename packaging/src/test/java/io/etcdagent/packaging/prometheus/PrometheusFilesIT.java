@@ -155,12 +155,31 @@ class PrometheusFilesIT {
         for (String expression : expressions) {
             if (!expression.startsWith("label_values(")) {
                 rules.append("      - record: panel:").append(number++).append("\n        expr: '");
-                rules.append(expression.replace("'", "''")).append("'\n");
+                rules.append(expression.replace("'", "''").replace("$__rate_interval", "1m")).append("'\n");
             }
         }
         Path file = Files.writeString(directory.resolve("dashboard.yml"), rules.toString(), StandardCharsets.UTF_8);
 
         promtool("check", "rules", file.toString());
+    }
+
+    /** With a range query, a stat panel shows the last value of every series, however old it is. */
+    @Test
+    void dashboard_statPanels_useInstantQueries() throws Exception {
+        for (Map<String, Object> panel : panels("stat")) {
+            for (Object target : asList(panel.get("targets"))) {
+                assertEquals(true, asMap(target).get("instant"), String.valueOf(panel.get("title")));
+            }
+        }
+    }
+
+    /** With the color mode "thresholds", Grafana labels the states with numbers and ignores the value mappings. */
+    @Test
+    void dashboard_stateTimelines_useFixedColorMode() throws Exception {
+        for (Map<String, Object> panel : panels("state-timeline")) {
+            Map<String, Object> defaults = asMap(asMap(panel.get("fieldConfig")).get("defaults"));
+            assertEquals("fixed", asMap(defaults.get("color")).get("mode"), String.valueOf(panel.get("title")));
+        }
     }
 
     @Test
@@ -244,6 +263,13 @@ class PrometheusFilesIT {
         } else if (node instanceof List<?> items) {
             items.forEach(item -> collectExpressions(item, expressions));
         }
+    }
+
+    private static List<Map<String, Object>> panels(String type) throws IOException {
+        return asList(asMap(read(DASHBOARD)).get("panels")).stream()
+                .map(PrometheusFilesIT::asMap)
+                .filter(panel -> type.equals(panel.get("type")))
+                .toList();
     }
 
     private static List<Map<String, Object>> alerts() throws IOException {
