@@ -95,6 +95,7 @@ install_docs() {
     install_file 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
     install_file 0644 "$sources/hooks.d/install-etcd-archive" /usr/share/doc/etcd-agent/examples/install-etcd-archive
     install_file 0644 "$sources/hooks.d/install-etcd-package" /usr/share/doc/etcd-agent/examples/install-etcd-package
+    install_file 0644 "$sources/backup.d/rclone" /usr/share/doc/etcd-agent/examples/rclone
     install_file 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
     install_file 0644 "$sources/examples/RestartIfHealthy.java" /usr/share/doc/etcd-agent/examples/RestartIfHealthy.java
     install_file 0644 "$sources/examples/RollingRestart.java" /usr/share/doc/etcd-agent/examples/RollingRestart.java
