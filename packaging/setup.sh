@@ -304,27 +304,33 @@ fetch_generator() {
     fi
 }
 
-# --- Kubernetes ----------------------------------------------------------------------------------
+# --- conda-forge ---------------------------------------------------------------------------------
 
 kubernetes_version=1.34.3
+rclone_version=1.73.3
 
-# Prints a directory with kubeadm, kubelet and kube-apiserver, fetching them into the cache if necessary. Debian packages
-# none of them, so they come from conda-forge.
-kubernetes_directory() {
-    local prefix=$cache/kubernetes-$kubernetes_version
-    { [ -e "$prefix/complete" ] || with_cache_lock fetch_kubernetes "$prefix" >&2; } && printf '%s\n' "$prefix/bin"
+# Prints a directory with kubeadm, kubelet and kube-apiserver. Debian packages none of them.
+kubernetes_directory() { conda_directory "kubernetes-$kubernetes_version" "kubernetes-server=$kubernetes_version"; }
+
+# Prints a directory with rclone, which is also the tests' S3 server. Debian 12's version is too old for that.
+rclone_directory() { conda_directory "rclone-$rclone_version" "rclone=$rclone_version"; }
+
+# conda_directory NAME PACKAGE: prints a directory with the package's programs, fetching it into the cache if necessary.
+conda_directory() {
+    local prefix=$cache/$1
+    { [ -e "$prefix/complete" ] || with_cache_lock fetch_conda_package "$prefix" "$2" >&2; } && printf '%s\n' "$prefix/bin"
 }
 
 # A conda environment cannot be renamed into place, so a file marks it as complete.
-fetch_kubernetes() {
+fetch_conda_package() {
     [ ! -e "$1/complete" ] || return 0
-    has_command micromamba || { log "micromamba is missing: install it, so that Kubernetes can be fetched from conda-forge"; return 1; }
-    log "Fetching Kubernetes $kubernetes_version"
+    has_command micromamba || { log "micromamba is missing: install it, so that $2 can be fetched from conda-forge"; return 1; }
+    log "Fetching $2"
     rm -rf "$1"
-    if micromamba create -q -y -p "$1" -c conda-forge "kubernetes-server=$kubernetes_version"; then
+    if micromamba create -q -y -p "$1" -c conda-forge "$2"; then
         touch "$1/complete"
     else
-        log "Kubernetes could not be fetched"
+        log "$2 could not be fetched"
         return 1
     fi
 }

@@ -23,7 +23,7 @@ ci_cpu := shellcheck image-jvm lint image-tools style package-jvm
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_clusters := hosts-jvm remote-jvm
 
-long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook remote restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
@@ -67,7 +67,7 @@ job = exec bash '$(tests)run-job.sh' $@ '$^'
 
 etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
-promtool shellcheck generator kubernetes:
+promtool shellcheck generator kubernetes rclone:
 	$(job) tool 15 provide_$@
 image image-jvm image-tools image-trixie image-bullseye image-kubelet image-patroni:
 	$(job) tool 15 provide_image $@
@@ -205,7 +205,7 @@ restore: $(native) image-tools etcd-3.6
 	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite restore
 restore-1 restore-5: restore-%: $(native) image-tools
 	$(job) hosts 8 host_tests 300 --hosts $* restore_whole_cluster
-runbook: $(native) image-tools etcd-3.5.37 etcd-3.6
+runbook: $(native) image-tools etcd-3.5.37 etcd-3.6 promtool rclone
 	$(job) hosts 50 host_tests 900 --etcd 3.5.37 --suite runbook
 regressions: $(native)
 	$(job) hosts 12 bash packaging/tests/hosts/cases.sh

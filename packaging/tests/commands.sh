@@ -16,6 +16,7 @@ provide_promtool() { "$(promtool_directory)/promtool" --version 2>&1 | sed -n 1p
 provide_shellcheck() { shellcheck --version | sed -n 2p | tee version; }
 provide_generator() { "$(generator_directory)/openapi-python-client" --version | tee version; }
 provide_kubernetes() { "$(kubernetes_directory)/kubelet" --version | tee version; }
+provide_rclone() { "$(rclone_directory)/rclone" version | sed -n 1p | tee version; }
 
 provide_image() {
     local packages=() directory
