@@ -6,12 +6,44 @@
 # If a "text" block follows, each of its lines must occur in the script's output, in any order.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
+s3_address=10.77.0.1:9000
+
 scenario_runbook_health_and_data() {
     assert every_section_is_run || return 1
     assert run_runbook 'Check cluster health' && assert write_sample_keys &&
         assert run_runbook 'Inspect tables and data' || return 1
     expected_down=(host3)
     assert make_leader host1 && assert on_host host3 systemctl stop etcd && assert run_runbook 'A member is down' && assert on_host host3 systemctl start etcd
+}
+
+scenario_runbook_last_night() {
+    assert create_admin_host && assert install_ctl_on_admin && assert make_leader host1 || return 1
+    assert on_host host2 systemctl kill -s STOP etcd && assert await 60 history_mentions host2 'host2 is suspended' &&
+        assert on_host host2 systemctl kill -s CONT etcd && assert await_idle_cluster && assert collect_report &&
+        assert run_runbook 'Find out what happened last night'
+}
+
+# diagnose may exit with 1 because of an earlier scenario. A higher status means that a command is wrong.
+scenario_runbook_bug_report() {
+    assert run_runbook 'Report a bug' && assert exits_with 0 on_host host1 cat /root/etcd-agent-report.txt &&
+        assert output_contains 'Cluster is healthy' && assert exits_with 1 grep -B 5 -E '^=== exit status ([2-9]|1.)' <<<"$output"
+}
+
+scenario_runbook_keys_from_backup() {
+    local lease expected client=(etcdctl_with_long_timeout host1)
+    lease=$("${client[@]}" lease grant 600 | cut -d ' ' -f 2)
+    {
+        assert "${client[@]}" put /shop/config old && assert "${client[@]}" put --lease "$lease" /shop/lock held &&
+            assert "${client[@]}" put -- '/shop/opening hours' '-9 to 5' && assert "${client[@]}" put /shop/empty '' &&
+            printf 'k8s\0\377"\n\n' | assert "${client[@]}" put $'/shop/"a\\b")\n\377 ' &&
+            assert exits_with 0 ctl host1 snapshot /root/backup.db &&
+            assert "${client[@]}" lease revoke "$lease" && assert "${client[@]}" put /shop/config new &&
+            expected=$("${client[@]}" get --prefix --hex /shop/) && assert "${client[@]}" del --prefix /shop/ &&
+            assert "${client[@]}" put /shop/config new
+    } >/dev/null || return 1
+    assert run_runbook 'Get a key or a prefix back' && assert [ "$("${client[@]}" get --prefix --hex /shop/)" = "$expected" ] &&
+        assert run_runbook 'Reset a key to its value in a backup' && assert [ "$("${client[@]}" get --print-value-only /shop/config)" = old ] &&
+        assert grep -qx new "$(host_root host1)"/root/values.*/replaced
 }
 
 scenario_runbook_restart() {
@@ -37,6 +69,22 @@ scenario_runbook_controller() {
     assert run_runbook 'Set up a controller' && assert await_idle_cluster &&
         assert exits_with 0 on_admin etcd-agentctl --host host3 --cacert "$tls/ca.pem" --cert "$tls/controller.pem" \
             --key "$tls/controller-key.pem" restart --dry-run
+}
+
+# Also runs the dashboard's queries. The rollout moves the leadership, so their time range has several leaders.
+scenario_runbook_prometheus() {
+    local follower
+    expected_down=("${cluster_hosts[@]}")
+    assert create_admin_host && assert install_ctl_on_admin && assert install_prometheus_on_admin &&
+        assert run_runbook 'Set up a controller' && assert run_runbook 'Set up Prometheus' && assert start_prometheus_on_admin &&
+        assert await_idle_cluster && dashboard_shows healthy || return 1
+    assert exits_with 0 ctl host1 rolling-restart -y --settle 0 && assert await_idle_cluster &&
+        dashboard_shows after-rollout "$(leader_host)" || return 1
+    follower=$(first_follower)
+    assert on_host "$follower" systemctl stop etcd && dashboard_shows member-down "$follower" &&
+        assert on_host "$follower" systemctl start etcd && assert await_idle_cluster || return 1
+    assert for_each_host control_agent_unit stop && dashboard_shows agents-stopped "$follower" && assert for_each_host control_agent_unit start &&
+        assert on_admin systemctl stop prometheus
 }
 
 scenario_runbook_recover() {
@@ -103,6 +151,28 @@ scenario_runbook_backup_and_restore() {
         assert exits_with 0 etcdctl_with_long_timeout host3 get /backed-up && assert output_contains kept && assert restore_cluster_state
 }
 
+scenario_runbook_object_storage() {
+    local bucket=$hosts_work/s3/etcd-backups directory day name others
+    directory=$bucket/host1-$(on_host host1 head -c 8 /etc/machine-id)
+    others=("$directory"/{notes.txt,etcd-manual.db} {"$bucket","$bucket/host1-other","$directory/saved"}/etcd-20190101T000000Z-r1.db)
+    assert mkdir -p "$directory/saved" "$bucket/host1-other" && assert touch -d 2019-01-01 "${others[@]}" || return 1
+    for day in {10..21}; do assert touch -d "2020-01-$day" "$directory/etcd-202001${day}T000000Z-r1.db" || return 1; done
+    assert start_s3_server && assert for_each_host install_rclone && assert run_runbook 'Copy the backups to object storage' || return 1
+    await 90 on_host_quietly host1 journalctl -u etcd-agent -g 'backup.d/rclone succeeded' ||
+        fail "the hook did not succeed: $(on_host host1 journalctl -n 20 -u etcd-agent-backup@rclone)" || return 1
+    assert [ "$(compgen -G "$directory/etcd-2*" | wc -l)" = 10 ] && assert test -e "$directory/etcd-20200121T000000Z-r1.db" &&
+        assert ls "${others[@]}" >/dev/null && assert run_runbook 'Download the latest copy' && check_unreadable_backup "$directory" || return 1
+    for name in "${cluster_hosts[@]}"; do assert on_host "$name" rm /etc/etcd-agent/backup.d/rclone /usr/local/bin/rclone || return 1; done
+}
+
+# check_unreadable_backup DIRECTORY: a file that only root can read gets no copy, and keeps an expired copy from being deleted.
+check_unreadable_backup() {
+    local name=etcd-20210101T000000Z-r1.db expired=$1/etcd-20190101T000000Z-r1.db
+    assert touch -d 2019-01-01 "$expired" && assert on_host host1 install -m 0600 /etc/passwd "$backup_directory/$name" &&
+        assert exits_with 1 on_host host1 /etc/etcd-agent/backup.d/rclone && assert output_contains "cannot copy $name" &&
+        assert test -z "$(compgen -G "$1/$name*")" && assert test -e "$expired" && assert on_host host1 rm "$backup_directory/$name"
+}
+
 # The purge drops the settings of the earlier scenarios, so this runs right before the hosts are recreated.
 scenario_runbook_setup_and_uninstall() {
     local name
@@ -158,7 +228,7 @@ run_runbook() {
 # Replaces the runbook's example values with those of the test hosts.
 localize_runbook() {
     sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
-        -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g"
+        -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g" -e "s|https://s3[.]example[.]org|http://$s3_address|"
 }
 
 run_runbook_script() {
@@ -215,6 +285,42 @@ exceed_quota() {
 served_certificate() {
     run_on_bridge timeout 60 openssl s_client -connect "$(host_address "$1"):2379" </dev/null 2>/dev/null |
         openssl x509 -noout -serial
+}
+
+# history_mentions HOST TEXT
+history_mentions() { [[ $(ctl "$1" history) = *"$2"* ]] || { sleep 1; return 1; }; }
+
+# control_agent_unit VERB HOST
+control_agent_unit() { on_host "$2" systemctl "$1" etcd-agent; }
+
+install_prometheus_on_admin() {
+    install -t "$(host_root "$admin_host")/usr/local/bin" "$(promtool_directory)"/{prometheus,promtool} && on_admin useradd --system prometheus
+}
+
+# Runs Prometheus with the configuration that the runbook has written, and with a short interval.
+start_prometheus_on_admin() {
+    echo 'global: { scrape_interval: 2s }' >>"$(host_root "$admin_host")/etc/prometheus/etcd-agent.yml" &&
+        on_admin systemd-run -q --unit prometheus --uid prometheus /usr/local/bin/prometheus --config.file=/etc/prometheus/etcd-agent.yml \
+            --storage.tsdb.path=/tmp/prometheus
+}
+
+# dashboard_shows STATE [MEMBER]: waits until the queries of the installed dashboard have the results that dashboard.py expects.
+dashboard_shows() { await 45 dashboard_matches "$@" || fail "the dashboard does not show '$*': $output"; }
+
+dashboard_matches() {
+    output=$(run_on_bridge python3 "$lib_directory/dashboard.py" "$(host_root host1)$prometheus_files/etcd-agent.dashboard.json" \
+        "http://$(host_address "$admin_host"):9090" "$@" 2>&1) || { sleep 1; return 1; }
+}
+
+install_rclone() { install "$(rclone_directory)/rclone" "$(host_root "$1")/usr/local/bin/"; }
+
+# Serves the directories in $hosts_work/s3 as buckets until the scenario ends.
+start_s3_server() {
+    local rclone
+    rclone=$(rclone_directory)/rclone || return 1
+    run_on_bridge "$rclone" serve s3 -q --config /dev/null --addr "$s3_address" --auth-key ACCESS_KEY,SECRET_KEY --dir-cache-time 0 \
+        "$hosts_work/s3" 2>"$hosts_work/s3.log" &
+    await 30 run_on_bridge curl -s --noproxy '*' --max-time 5 -o /dev/null "http://$s3_address" || fail "$(cat "$hosts_work/s3.log")"
 }
 
 # backups_were_copied HOST: succeeds if the admin host has all backups of this member.
