@@ -1,8 +1,7 @@
 package io.etcdagent.protocol;
 
-import java.util.List;
-
 import io.avaje.jsonb.Json;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;

@@ -1,7 +1,7 @@
 package io.etcdagent.protocol;
 
-import java.util.Comparator;
 import io.avaje.jsonb.Json;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 
@@ -18,7 +18,8 @@ public record LastIncident(IncidentKind kind, List<String> members, long duratio
 
     /** Returns the most severe of the incidents that have ended last. */
     public static Optional<LastIncident> select(List<LastIncident> incidents) {
-        long latest = incidents.stream().mapToLong(LastIncident::ageMillis).min().orElse(0);
+        long latest =
+                incidents.stream().mapToLong(LastIncident::ageMillis).min().orElse(0);
         return incidents.stream()
                 .filter(incident -> incident.ageMillis - latest <= CONSEQUENCE_MILLIS)
                 .min(Comparator.comparing(LastIncident::kind).thenComparingLong(LastIncident::ageMillis));

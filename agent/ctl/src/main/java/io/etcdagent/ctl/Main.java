@@ -1,7 +1,5 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.ctl.status.HistoryCommand;
-
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_FOOTER_HEADING;
@@ -34,6 +32,7 @@ import io.etcdagent.ctl.status.DiagnoseCommand;
 import io.etcdagent.ctl.status.GatesCommand;
 import io.etcdagent.ctl.status.HealthCommands;
 import io.etcdagent.ctl.status.HealthCommands.HealthCommand;
+import io.etcdagent.ctl.status.HistoryCommand;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.StandardOutput;
 import io.etcdagent.ctl.terminal.Terminal;

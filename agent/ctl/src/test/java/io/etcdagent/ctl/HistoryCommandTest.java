@@ -1,30 +1,37 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.protocol.client.FakeAgent;
-import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HistoryView;
-import java.io.IOException;
-import io.etcdagent.protocol.Incident;
-import io.etcdagent.protocol.IncidentKind;
-import io.etcdagent.protocol.LastIncident;
-import java.util.List;
-import io.etcdagent.protocol.OperationsView;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
-import org.junit.jupiter.api.Test;
-import io.etcdagent.protocol.Verdict;
+import static io.etcdagent.protocol.client.FakeAgent.json;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import static io.etcdagent.protocol.client.FakeAgent.json;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HistoryView;
+import io.etcdagent.protocol.Incident;
+import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.protocol.LastIncident;
+import io.etcdagent.protocol.OperationsView;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.FakeAgent;
+import java.io.IOException;
+import java.util.List;
+import org.junit.jupiter.api.Test;
 
 final class HistoryCommandTest extends CtlFixture {
 
     @Test
     void history_underEitherName_fitsTheScreen() throws IOException {
         Incident incident = new Incident(
-                IncidentKind.NO_QUORUM, List.of("e2", "e3"), ResponseFixtures.STARTED_AT, null, 58_000, 1, "Why. ".repeat(40), null);
+                IncidentKind.NO_QUORUM,
+                List.of("e2", "e3"),
+                ResponseFixtures.STARTED_AT,
+                null,
+                58_000,
+                1,
+                "Why. ".repeat(40),
+                null);
         startAgent(json(new HistoryView("e1", ResponseFixtures.NOW.toString(), List.of(), List.of(incident))));
 
         CtlResult result = ctl("history");
@@ -50,8 +57,18 @@ final class HistoryCommandTest extends CtlFixture {
     @Test
     void health_afterIncident_mentionsItUnlessThereIsProblem() throws IOException {
         HealthReport report = new HealthReport(
-                Verdict.HEALTHY, ResponseFixtures.HEALTHY_CLUSTER, List.of(), ResponseFixtures.HEALTHY_NODE, List.of(), List.of(),
-                null, null, null, null, List.of(), List.of(),
+                Verdict.HEALTHY,
+                ResponseFixtures.HEALTHY_CLUSTER,
+                List.of(),
+                ResponseFixtures.HEALTHY_NODE,
+                List.of(),
+                List.of(),
+                null,
+                null,
+                null,
+                null,
+                List.of(),
+                List.of(),
                 new LastIncident(IncidentKind.NO_QUORUM, List.of(), 58_000, 1, 7 * 3_600_000));
         startAgent(json(report), json(report.withReasons(List.of(Reason.problem(ReasonKind.MEMBER, "e3 is down.")))));
         String line = "Last incident: no quorum for 58 s, 7 h ago. See: etcd-agentctl history\n";

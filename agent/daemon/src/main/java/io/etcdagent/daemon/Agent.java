@@ -1,10 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.observation.monitor.IncidentHistory;
-import io.etcdagent.daemon.etcd.coordination.SharedState;
-import io.etcdagent.daemon.api.PublishedWarnings;
-import io.etcdagent.daemon.decision.preflight.SetupChecks;
-
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
@@ -17,6 +12,7 @@ import io.etcdagent.daemon.api.HealthReports;
 import io.etcdagent.daemon.api.LocalChecks;
 import io.etcdagent.daemon.api.LockApi;
 import io.etcdagent.daemon.api.OperationsApi;
+import io.etcdagent.daemon.api.PublishedWarnings;
 import io.etcdagent.daemon.api.RolloutsApi;
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.api.metrics.AgentMetrics;
@@ -42,6 +38,7 @@ import io.etcdagent.daemon.decision.preflight.PendingRestartCheck;
 import io.etcdagent.daemon.decision.preflight.Preflight;
 import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.SetupChecks;
 import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
@@ -50,6 +47,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.keyspace.DataReader;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
@@ -69,6 +67,7 @@ import io.etcdagent.daemon.observation.history.DivergenceDetector;
 import io.etcdagent.daemon.observation.history.RecentEvents;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor;
+import io.etcdagent.daemon.observation.monitor.IncidentHistory;
 import io.etcdagent.daemon.observation.monitor.Verdicts;
 import io.etcdagent.daemon.observation.network.ConnectionProbe;
 import io.etcdagent.daemon.observation.network.LinkProbe;
@@ -275,7 +274,8 @@ public final class Agent implements AutoCloseable {
                 cluster::latestView,
                 () -> host.supervised() && operations.current().isEmpty());
         cluster.health().setUnitListener(selfRestart::onUnitState);
-        localChecks = new LocalChecks(nodeMonitor, preflightMonitor, backups, guard, host.identity().spelling());
+        localChecks = new LocalChecks(
+                nodeMonitor, preflightMonitor, backups, guard, host.identity().spelling());
         warnings = new PublishedWarnings(localChecks, time);
         healthPipeline = newHealthPipeline();
         api = newApi();
@@ -376,10 +376,7 @@ public final class Agent implements AutoCloseable {
                         host.identity().agentVersion(),
                         startedAt,
                         host.clusterKey().find().map(ClusterKey::id).orElse(null),
-                        Differences.localSettings(
-                                settings(),
-                                host.unit().isGuarded(),
-                                config.backups()),
+                        Differences.localSettings(settings(), host.unit().isGuarded(), config.backups()),
                         warnings.select(latestView())));
         return new AgentRegistry(cluster.sharedState(), keys, CALL_TIMEOUT, registration, time);
     }

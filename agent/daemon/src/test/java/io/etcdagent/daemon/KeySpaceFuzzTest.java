@@ -73,7 +73,9 @@ final class KeySpaceFuzzTest {
     enum Target {
         DISRUPTION(KEYS.disruption(), Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, NOW)),
         LOCK(KEYS.restartLockQueue() + "1", Samples.disruption("op-1", OperationKind.RESTART, Phase.QUEUE, NOW)),
-        AGENT(KEYS.agents() + "a1", new AgentView("a1", "m1", "h1", "0.1.0", NOW, "5e1f", Map.of("guard", "on"), List.of("disk-free"))),
+        AGENT(
+                KEYS.agents() + "a1",
+                new AgentView("a1", "m1", "h1", "0.1.0", NOW, "5e1f", Map.of("guard", "on"), List.of("disk-free"))),
         ROLLOUT(KEYS.rollout("r1"), StoredRollouts.sample("r1")),
         UPGRADE(KEYS.rollout("r1"), StoredRollouts.upgradeSample("r1")),
         HOST_CHECK(KEYS.hostCheckRequest(), new HostChecks.SignedValue("request", "5e1f")),

@@ -155,7 +155,8 @@ class PrometheusFilesIT {
         for (String expression : expressions) {
             if (!expression.startsWith("label_values(")) {
                 rules.append("      - record: panel:").append(number++).append("\n        expr: '");
-                rules.append(expression.replace("'", "''").replace("$__rate_interval", "1m")).append("'\n");
+                rules.append(expression.replace("'", "''").replace("$__rate_interval", "1m"))
+                        .append("'\n");
             }
         }
         Path file = Files.writeString(directory.resolve("dashboard.yml"), rules.toString(), StandardCharsets.UTF_8);

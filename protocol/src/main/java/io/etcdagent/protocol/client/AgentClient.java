@@ -1,7 +1,5 @@
 package io.etcdagent.protocol.client;
 
-import io.etcdagent.protocol.HistoryView;
-
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AlarmsView;
@@ -12,6 +10,7 @@ import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;

@@ -1,8 +1,5 @@
 package io.etcdagent.ctl.multihost;
 
-import io.etcdagent.protocol.LastIncident;
-import java.util.HashMap;
-
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.RemoteSteps;
@@ -12,6 +9,7 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.NextStep.Condition;
@@ -22,6 +20,7 @@ import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -127,8 +126,9 @@ public final class HealthSummary {
         List<String> asked = reports.values().stream()
                 .flatMap(report -> Stream.ofNullable(report.node().memberId()))
                 .toList();
-        general.removeIf(reason ->
-                reason.is(ReasonKind.CHECK) && reason.impact() == Impact.WARNING && asked.containsAll(reason.memberIds()));
+        general.removeIf(reason -> reason.is(ReasonKind.CHECK)
+                && reason.impact() == Impact.WARNING
+                && asked.containsAll(reason.memberIds()));
         List<Reason> own = new ArrayList<>();
         reports.forEach((host, report) -> {
             List<Reason> reasons = ownReasons(report);

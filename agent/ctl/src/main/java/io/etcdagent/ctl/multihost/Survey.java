@@ -33,7 +33,8 @@ public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentE
      * @param failures receives the hosts that are missing from the result
      */
     public static <T> Map<AgentHost, T> askAll(
-            List<AgentHost> hosts, Query<T> query, Map<AgentHost, AgentException> failures) throws InterruptedException {
+            List<AgentHost> hosts, Query<T> query, Map<AgentHost, AgentException> failures)
+            throws InterruptedException {
         Map<AgentHost, FutureTask<T>> requests = new LinkedHashMap<>();
         for (AgentHost host : hosts) {
             FutureTask<T> request = new FutureTask<>(() -> query.send(host));

@@ -73,7 +73,8 @@ public final class HealthCommands {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(formatClassic(report));
             } else {
-                HealthScreen screen = new HealthScreen(report, ctl.steps(hosts.get(0)).command(hosts, "history"), ctl.columns());
+                HealthScreen screen =
+                        new HealthScreen(report, ctl.steps(hosts.get(0)).command(hosts, "history"), ctl.columns());
                 ctl.print(
                         report,
                         view -> detail

@@ -1,7 +1,5 @@
 package io.etcdagent.ctl.status;
 
-import io.etcdagent.protocol.LastIncident;
-
 import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
@@ -22,6 +20,7 @@ import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
+import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationView;

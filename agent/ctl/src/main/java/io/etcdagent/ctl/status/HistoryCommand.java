@@ -1,30 +1,29 @@
 package io.etcdagent.ctl.status;
 
-import io.etcdagent.protocol.client.AgentClient;
-import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.ctl.core.AgentHost;
-import io.etcdagent.protocol.client.AgentProblemException;
-import java.util.Collection;
 import io.etcdagent.ctl.core.CommandException;
-import java.time.Duration;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.OperationRunner;
+import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.protocol.HistoryView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import java.time.Duration;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import io.etcdagent.protocol.Notice;
 import org.jspecify.annotations.Nullable;
-import io.etcdagent.ctl.core.OperationRunner;
-import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView;
-import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
-import io.etcdagent.ctl.core.Subcommand;
-import io.etcdagent.ctl.multihost.Survey;
-
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
 /** Shows the incidents and operations of one or more hosts, or the steps of one operation. */
 @Command(
@@ -89,7 +88,8 @@ public final class HistoryCommand implements Subcommand {
         } else if (!sources.isEmpty()) {
             ctl.terminal().print(Timeline.format(sources, ctl.columns()));
         }
-        failures.values().forEach(failure -> ctl.terminal().printError(failure.getMessage() + ". Its history is missing."));
+        failures.values()
+                .forEach(failure -> ctl.terminal().printError(failure.getMessage() + ". Its history is missing."));
         if (sources.isEmpty()) {
             return ExitCode.UNREACHABLE;
         }

@@ -1,28 +1,28 @@
 package io.etcdagent.ctl.status;
 
-import java.util.ArrayList;
-import java.time.temporal.ChronoUnit;
-import java.util.Collection;
-import java.util.Collections;
-import java.util.stream.Collectors;
+import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.terminal.Color;
-import java.util.Comparator;
-import java.time.format.DateTimeFormatter;
-import java.time.Duration;
+import io.etcdagent.ctl.terminal.Paragraph;
+import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
-import java.time.Instant;
 import io.etcdagent.protocol.LastIncident;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationView;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
-import io.etcdagent.protocol.Notice;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
-import io.etcdagent.ctl.core.OperationRunner;
-import io.etcdagent.protocol.OperationView;
-import io.etcdagent.ctl.terminal.Paragraph;
-import io.etcdagent.ctl.terminal.Text;
-import java.time.ZoneOffset;
 
 /** Lays out the histories of one or more hosts in the order of time. An incident that several have seen is one row. */
 final class Timeline {
@@ -76,7 +76,8 @@ final class Timeline {
 
     static List<String> format(Collection<Source> sources, int columns) {
         List<Row> rows = new ArrayList<>();
-        sources.forEach(source -> source.history().operations().forEach(operation -> rows.add(0, toRow(source, operation))));
+        sources.forEach(source ->
+                source.history().operations().forEach(operation -> rows.add(0, toRow(source, operation))));
         groupIncidents(sources).forEach(reports -> rows.add(toRow(reports, sources.size() > 1)));
         if (rows.isEmpty()) {
             return List.of("No incidents or operations are recorded.");
@@ -99,7 +100,8 @@ final class Timeline {
                 .forEachOrdered(report -> groups.stream()
                         .filter(group -> group.stream().allMatch(earlier -> earlier.isRepeatedBy(report)))
                         .findFirst()
-                        .ifPresentOrElse(group -> group.add(report), () -> groups.add(new ArrayList<>(List.of(report)))));
+                        .ifPresentOrElse(
+                                group -> group.add(report), () -> groups.add(new ArrayList<>(List.of(report)))));
         return groups;
     }
 
@@ -108,9 +110,11 @@ final class Timeline {
         Notice notice = operation.notice();
         return new Row(
                 start,
-                formatDuration(Duration.between(start, source.align(operation.endedAt())).toMillis()),
+                formatDuration(Duration.between(start, source.align(operation.endedAt()))
+                        .toMillis()),
                 operation.kind().wireName() + " "
-                        + OperationRunner.color(operation.state()).apply(operation.state().wireName())
+                        + OperationRunner.color(operation.state())
+                                .apply(operation.state().wireName())
                         + Text.prefixed(": ", operation.memberName()),
                 operation.id() + ": " + (notice == null ? operation.message() : notice.summary()));
     }
@@ -175,6 +179,8 @@ final class Timeline {
         if (duration.toSeconds() < 100) {
             return duration.toSeconds() + " s";
         }
-        return duration.toMinutes() < 100 ? duration.plusSeconds(30).toMinutes() + " min" : duration.plusMinutes(30).toHours() + " h";
+        return duration.toMinutes() < 100
+                ? duration.plusSeconds(30).toMinutes() + " min"
+                : duration.plusMinutes(30).toHours() + " h";
     }
 }

@@ -111,8 +111,11 @@ class HealthSummaryTest {
             Reason asked = Reason.warning(ReasonKind.CHECK, "On e2.").about(List.of("e2"));
             Reason other = Reason.warning(ReasonKind.CHECK, "On e3.").about(List.of("e3"));
             Map<AgentHost, HealthReport> reports = new LinkedHashMap<>();
-            ctl.hosts().forEach(host -> reports.put(host, report(host.name(), List.of()).withReasons(List.of(asked, other))));
-            assertEquals(List.of(other), HealthSummary.merge(reports, List.of(), ctl).reasons());
+            ctl.hosts()
+                    .forEach(host ->
+                            reports.put(host, report(host.name(), List.of()).withReasons(List.of(asked, other))));
+            assertEquals(
+                    List.of(other), HealthSummary.merge(reports, List.of(), ctl).reasons());
         } finally {
             ctl.close();
         }

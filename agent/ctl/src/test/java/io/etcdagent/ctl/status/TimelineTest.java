@@ -1,14 +1,15 @@
 package io.etcdagent.ctl.status;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
-import java.time.Instant;
 import io.etcdagent.protocol.LastIncident;
+import java.time.Instant;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
-import static org.junit.jupiter.api.Assertions.assertEquals;
 
 class TimelineTest {
 
@@ -54,8 +55,12 @@ class TimelineTest {
     void formatLast_longName_isOneLine() {
         for (IncidentKind kind : IncidentKind.values()) {
             for (int count : List.of(1, 1000)) {
-                LastIncident last = new LastIncident(kind, List.of("etcd-1.fra.example.com"), 5_000_000, count, 5_000_000);
-                assertEquals(1, Timeline.formatLast(last, "etcd-agentctl history", 80).size(), last::toString);
+                LastIncident last =
+                        new LastIncident(kind, List.of("etcd-1.fra.example.com"), 5_000_000, count, 5_000_000);
+                assertEquals(
+                        1,
+                        Timeline.formatLast(last, "etcd-agentctl history", 80).size(),
+                        last::toString);
             }
         }
     }

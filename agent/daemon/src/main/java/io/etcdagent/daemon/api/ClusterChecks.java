@@ -1,24 +1,22 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.observation.cluster.Symptom;
-
-import io.etcdagent.protocol.AgentView;
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
-import java.util.List;
-import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.protocol.NextStep;
-import java.util.Optional;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.spelling.Spelling;
-import io.etcdagent.daemon.decision.steps.Steps;
-
-import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Step;
+import java.util.List;
+import java.util.Optional;
 
 /** The warnings about the cluster as a whole, which every agent derives by itself. Performs no I/O. */
 final class ClusterChecks {
@@ -56,7 +54,9 @@ final class ClusterChecks {
                 .flatMap(list -> list.members().stream())
                 .filter(member -> !voters.contains(member))
                 .toList();
-        if (voters.size() != 2 || view.localMember().isEmpty() || !others.stream().allMatch(view::isStandby)) {
+        if (voters.size() != 2
+                || view.localMember().isEmpty()
+                || !others.stream().allMatch(view::isStandby)) {
             return Optional.empty();
         }
         String message = "The cluster has only two voters";
@@ -69,9 +69,13 @@ final class ClusterChecks {
             message += ": " + NextStep.sanitizeName(learner.hostName()) + " is still a learner";
             steps = List.of(Step.here(
                     "To promote it",
-                    EtcdctlCommand.of(view, settings).with("member", "promote", learner.id().hex())));
+                    EtcdctlCommand.of(view, settings)
+                            .with("member", "promote", learner.id().hex())));
         }
         return Optional.of(CheckView.warning(
-                "voters", message + ".", "Two voters lose the quorum if either one fails.", spelling.spell(steps).toArray(NextStep[]::new)));
+                "voters",
+                message + ".",
+                "Two voters lose the quorum if either one fails.",
+                spelling.spell(steps).toArray(NextStep[]::new)));
     }
 }

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.backup.Backups;
-
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.protocol.HistoryView;
-
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
@@ -22,6 +20,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
@@ -178,7 +177,10 @@ public final class HealthApi implements AgentApi.Health {
     @Override
     public HistoryView history() {
         return new HistoryView(
-                services.localEtcd().host(), time.timestamp(), operations.list(), reports.incidents().list());
+                services.localEtcd().host(),
+                time.timestamp(),
+                operations.list(),
+                reports.incidents().list());
     }
 
     @Override

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.observation.monitor.IncidentHistory;
-
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceMonitor;
@@ -18,6 +16,7 @@ import io.etcdagent.daemon.observation.history.DivergenceDetector;
 import io.etcdagent.daemon.observation.history.RecentEvents;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor;
+import io.etcdagent.daemon.observation.monitor.IncidentHistory;
 import io.etcdagent.daemon.observation.network.ConnectionProbe;
 import io.etcdagent.daemon.observation.network.LinkProbe;
 import io.etcdagent.daemon.observation.network.OwnAddresses;

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.observation.monitor.IncidentHistory;
-import io.etcdagent.protocol.AgentView;
-
 import io.etcdagent.daemon.decision.advice.FindingSteps;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
@@ -16,6 +13,7 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
+import io.etcdagent.daemon.observation.monitor.IncidentHistory;
 import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.monitor.Verdicts.Diagnosis;
 import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
@@ -25,6 +23,7 @@ import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -120,7 +119,8 @@ public record HealthReports(
         List<AgentView> agents = differences.agents();
         reasons.addAll(PublishedWarnings.describe(agents, view, checks));
         // An operation that replaces a member leaves two voters for a while.
-        boolean idle = cached.state() instanceof CachedDisruption.State.Absent && operations.current().isEmpty();
+        boolean idle = cached.state() instanceof CachedDisruption.State.Absent
+                && operations.current().isEmpty();
         List<MemberFinding> findings = findings(view);
         List<NextStep> remedies = new ArrayList<>();
         problems.forEach(problem -> remedies.addAll(problem.next()));
@@ -150,7 +150,10 @@ public record HealthReports(
                 Stream.of(
                                 checks.stream(),
                                 otherClusters.check().stream(),
-                                ClusterChecks.voters(view, agentProblems.identity().settings(), spelling).filter(check -> idle).stream(),
+                                ClusterChecks.voters(
+                                        view, agentProblems.identity().settings(), spelling)
+                                        .filter(check -> idle)
+                                        .stream(),
                                 ClusterChecks.backupSchedule(agents, view).stream(),
                                 Differences.compare(agents, view).filter(check -> rollout == null).stream())
                         .flatMap(stream -> stream)

@@ -1,25 +1,25 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.protocol.AgentView;
-import java.util.ArrayList;
-import io.etcdagent.protocol.HealthReport.CheckState;
-import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import java.util.stream.Collectors;
-import java.util.Comparator;
-import io.etcdagent.daemon.host.time.Deadline;
-import java.time.Duration;
-import io.etcdagent.daemon.observation.resources.HostWarning;
-import java.util.List;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.protocol.NextStep;
-import org.jspecify.annotations.Nullable;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.resources.HostWarning;
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.ReasonKind;
-import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.WireEnum;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Selects the warnings for this agent's registration, and describes those of the other agents. A registration is
@@ -46,7 +46,9 @@ public final class PublishedWarnings {
     public @Nullable List<String> select(ClusterView view) {
         if (nextEvaluation.isExpired() && view.alarms().isEmpty() && view.quorum() == Quorum.SERVING) {
             nextEvaluation = time.after(INTERVAL);
-            ids = toWarnings(checks.latest()).stream().map(HostWarning::wireName).toList();
+            ids = toWarnings(checks.latest()).stream()
+                    .map(HostWarning::wireName)
+                    .toList();
         }
         return ids.isEmpty() ? null : ids;
     }
@@ -79,7 +81,8 @@ public final class PublishedWarnings {
                 String hosts = members.stream()
                         .map(member -> NextStep.sanitizeName(member.hostName()))
                         .collect(Collectors.joining(", "));
-                reasons.add(Reason.warning(ReasonKind.CHECK, "On " + hosts + ", " + warning.summary() + ". Run health there.")
+                reasons.add(Reason.warning(
+                                ReasonKind.CHECK, "On " + hosts + ", " + warning.summary() + ". Run health there.")
                         .about(members.stream().map(member -> member.id().hex()).toList()));
             }
         }

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.backup;
 
-import io.etcdagent.daemon.observation.resources.HostWarning;
-
 import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
@@ -34,6 +32,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.resources.HostWarning;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Shell;
@@ -87,7 +86,8 @@ public final class Backups implements AutoCloseable {
      * @param interval the backup interval, or empty for on-demand backups only
      * @param external whether the interval is explicitly {@code off}, because another tool takes the backups
      */
-    public record BackupConfig(Optional<Duration> interval, boolean external, Path directory, BackupFiles.Retention retention) {}
+    public record BackupConfig(
+            Optional<Duration> interval, boolean external, Path directory, BackupFiles.Retention retention) {}
 
     /**
      * The latest verified backup of the cluster, as stored in etcd.

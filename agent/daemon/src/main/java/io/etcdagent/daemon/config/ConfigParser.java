@@ -194,7 +194,8 @@ final class ConfigParser {
         return new Backups.BackupConfig(
                 external
                         ? Optional.empty()
-                        : parseOptional(Setting.BACKUP_INTERVAL, ConfigParser::parseBackupPeriod, DURATION_FORMAT + ", or off"),
+                        : parseOptional(
+                                Setting.BACKUP_INTERVAL, ConfigParser::parseBackupPeriod, DURATION_FORMAT + ", or off"),
                 external,
                 optionalPath(Setting.BACKUP_DIR).orElseGet(() -> Path.of(value(Setting.STATE_DIR), "backups")),
                 parse(

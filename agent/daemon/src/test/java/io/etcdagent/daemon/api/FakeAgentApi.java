@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.protocol.HistoryView;
-
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.ProblemType;
@@ -17,6 +15,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.Notice;

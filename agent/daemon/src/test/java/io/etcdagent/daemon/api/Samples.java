@@ -61,7 +61,14 @@ public final class Samples {
             new BackupTask(TIME, OperationState.RUNNING, "creating a backup"),
             null);
     private static final List<AgentView> AGENTS = List.of(new AgentView(
-            "7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, "3f1c9a0e5b7d2c48", Map.of("guard", "on"), List.of("disk-free")));
+            "7c37f7dc10558fae",
+            "etcd-1",
+            "host1",
+            "0.1.0",
+            TIME,
+            "3f1c9a0e5b7d2c48",
+            Map.of("guard", "on"),
+            List.of("disk-free")));
     static final GatesReport GATES = new GatesReport("7c37f7dc10558fae", "etcd-1", false, List.of(FAILED_GATE));
     static final String LOG_LINE = "panic: tocommit(61) is out of range";
     static final DiagnosisReport DIAGNOSIS = new DiagnosisReport(

@@ -1,28 +1,28 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.protocol.AgentView;
-import io.etcdagent.daemon.backup.BackupFiles;
-import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.daemon.testing.ClusterFixture;
-import java.time.Duration;
-import org.junit.jupiter.params.provider.EnumSource;
-import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.resources.HostWarning;
-import java.util.List;
-import java.util.Map;
-import io.etcdagent.protocol.NextStep;
-import java.util.Optional;
-import org.junit.jupiter.params.ParameterizedTest;
-import java.nio.file.Path;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import org.junit.jupiter.api.Test;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.resources.HostWarning;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Reason;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests the warnings that m1 derives from the registrations and the member list. */
 class WarningsTest {
@@ -53,26 +53,38 @@ class WarningsTest {
 
     @Test
     void describe_unknownIdOrUnlistedOrDownMember_isIgnored() {
-        assertEquals(List.of(), describe(ClusterFixture.of(3).unreachable(3), "",
-                agent(2, UNSET, "run-this"), agent(3, UNSET, "preflight"), agent(9, UNSET, "preflight")));
+        assertEquals(
+                List.of(),
+                describe(
+                        ClusterFixture.of(3).unreachable(3),
+                        "",
+                        agent(2, UNSET, "run-this"),
+                        agent(3, UNSET, "preflight"),
+                        agent(9, UNSET, "preflight")));
     }
 
     @Test
     void describe_saidByFindingOrClusterWideCheck_isNotRepeated() {
         ClusterFixture cluster = ClusterFixture.of(3).finding(Finding.of(Symptom.DISK_FREE, ClusterFixture.id(2)));
         assertEquals(List.of(), describe(cluster, "v2-data", agent(2, UNSET, "disk-free", "v2-data")));
-        assertEquals(1, describe(cluster, "disk-free", agent(3, UNSET, "disk-free")).size());
+        assertEquals(
+                1, describe(cluster, "disk-free", agent(3, UNSET, "disk-free")).size());
     }
 
     private static boolean lacksSchedule(AgentView... agents) {
-        return ClusterChecks.backupSchedule(List.of(agents), ClusterFixture.of(3).cluster()).isPresent();
+        return ClusterChecks.backupSchedule(
+                        List.of(agents), ClusterFixture.of(3).cluster())
+                .isPresent();
     }
 
     @Test
     void backupSchedule_warnsUnlessOneMemberHasScheduleOrOff() {
         Map<String, String> scheduled = Map.of(AgentView.BACKUP_INTERVAL, "6h");
-        Map<String, String> off = Differences.localSettings(Optional.empty(), false,
-                new Backups.BackupConfig(Optional.empty(), true, Path.of("/"), new BackupFiles.Retention(1, Duration.ZERO)));
+        Map<String, String> off = Differences.localSettings(
+                Optional.empty(),
+                false,
+                new Backups.BackupConfig(
+                        Optional.empty(), true, Path.of("/"), new BackupFiles.Retention(1, Duration.ZERO)));
         assertTrue(lacksSchedule(agent(1, UNSET), agent(2, UNSET), agent(9, scheduled)));
         assertFalse(lacksSchedule(agent(1, UNSET), agent(2, scheduled)));
         assertFalse(lacksSchedule(agent(1, UNSET), agent(2, off)));
@@ -87,8 +99,11 @@ class WarningsTest {
     void voters_two_namesTheLearnerOrSuggestsJoin() {
         CheckView check = voters(ClusterFixture.of(2).learner(3)).orElseThrow();
         assertEquals("The cluster has only two voters: m3 is still a learner.", check.message());
-        assertTrue(NextStep.join(check.steps()).contains("member promote " + ClusterFixture.id(3).hex()));
-        assertEquals(Place.NEW_HOST, voters(ClusterFixture.of(2)).orElseThrow().steps().get(0).where());
+        assertTrue(NextStep.join(check.steps())
+                .contains("member promote " + ClusterFixture.id(3).hex()));
+        assertEquals(
+                Place.NEW_HOST,
+                voters(ClusterFixture.of(2)).orElseThrow().steps().get(0).where());
     }
 
     @Test

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.backup;
 
-
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;

@@ -93,7 +93,8 @@ class AgentConfigTest {
 
     @Test
     void parse_backupIntervalOff_declaresExternalBackups() {
-        Backups.BackupConfig backups = config(Map.of("ETCD_AGENT_BACKUP_INTERVAL", "off")).backups();
+        Backups.BackupConfig backups =
+                config(Map.of("ETCD_AGENT_BACKUP_INTERVAL", "off")).backups();
         assertEquals(Optional.empty(), backups.interval());
         assertTrue(backups.external());
     }
@@ -114,7 +115,8 @@ class AgentConfigTest {
                         Duration.ofSeconds(300),
                         Duration.ofSeconds(600),
                         new Backups.BackupConfig(
-                                Optional.empty(), false,
+                                Optional.empty(),
+                                false,
                                 Path.of("/var/lib/etcd-agent/backups"),
                                 new Retention(4, Duration.ofDays(2))),
                         Optional.empty(),
@@ -174,7 +176,8 @@ class AgentConfigTest {
                         Duration.ofDays(1),
                         Duration.ofSeconds(30),
                         new Backups.BackupConfig(
-                                Optional.of(Duration.ofHours(6)), false,
+                                Optional.of(Duration.ofHours(6)),
+                                false,
                                 Path.of("/b"),
                                 new Retention(10, Duration.ofMinutes(90))),
                         Optional.of(MaintenanceWindow.parse("Sun 02:00-05:00 UTC")),

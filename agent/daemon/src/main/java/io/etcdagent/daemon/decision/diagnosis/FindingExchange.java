@@ -388,7 +388,8 @@ public final class FindingExchange implements AutoCloseable {
         Optional<Finding> first = diagnosis.or(() -> measured.stream()
                 .filter(finding -> !finding.symptom().isEvidence())
                 .findFirst());
-        boolean onlyWarnings = first.filter(finding -> finding.is(Symptom.Category.WARNING)).isPresent();
+        boolean onlyWarnings =
+                first.filter(finding -> finding.is(Symptom.Category.WARNING)).isPresent();
         return Stream.concat(
                         first.stream(),
                         measured.stream()

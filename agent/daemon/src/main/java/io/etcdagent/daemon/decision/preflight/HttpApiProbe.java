@@ -1,25 +1,24 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import io.etcdagent.daemon.etcd.tls.CertificateFile;
-import java.time.Duration;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.etcd.net.EtcdHttp.ProbeResponse;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-import java.net.HttpURLConnection;
-import java.io.IOException;
-import java.util.List;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Action.SearchLog;
+import io.etcdagent.protocol.Step;
+import java.io.IOException;
+import java.net.HttpURLConnection;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
-import io.etcdagent.daemon.etcd.net.EtcdHttp.ProbeResponse;
-import io.etcdagent.daemon.etcd.settings.SourcedValue;
-import java.net.URI;
-import io.etcdagent.daemon.etcd.model.UrlHost;
-
-import io.etcdagent.protocol.Step;
-import io.etcdagent.protocol.Action.SearchLog;
-import io.etcdagent.protocol.Action.Operate;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Tests the HTTP APIs of one run of the local etcd: the JSON gateway once, and the v2 API for as long as it answers.
@@ -42,7 +41,9 @@ final class HttpApiProbe {
             return switch (this) {
                 case OFF -> Step.here("Set " + GATEWAY_SETTING + " to true, or" + orOff, Operate.RESTART);
                 case SERVER_ONLY_CERTIFICATE ->
-                    Step.here("Reissue etcd's cert-file with the usage clientAuth, or set " + GATEWAY_SETTING + orOff, Operate.RESTART);
+                    Step.here(
+                            "Reissue etcd's cert-file with the usage clientAuth, or set " + GATEWAY_SETTING + orOff,
+                            Operate.RESTART);
                 case CANNOT_CONNECT ->
                     Step.here("To see why etcd cannot connect to itself", new SearchLog("rejected connection|grpc"));
             };

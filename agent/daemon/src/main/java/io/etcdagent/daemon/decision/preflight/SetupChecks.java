@@ -1,23 +1,22 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import java.util.ArrayList;
-import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.etcd.net.EtcdHttp;
-import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.observation.resources.HostWarning;
-import java.util.List;
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
+import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import io.etcdagent.protocol.NextStep;
-import org.jspecify.annotations.Nullable;
-import java.util.Optional;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
-
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.resources.HostWarning;
 import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Finds what is wrong with the setup of a running member: it will not start at boot, its JSON gateway does not work, or
@@ -65,8 +64,9 @@ public final class SetupChecks {
             return;
         }
         Result previous = latest;
-        HttpApiProbe probe =
-                previous != null && previous.invocation().equals(invocation) ? previous.probe() : new HttpApiProbe(http);
+        HttpApiProbe probe = previous != null && previous.invocation().equals(invocation)
+                ? previous.probe()
+                : new HttpApiProbe(http);
         List<CheckView> warnings = new ArrayList<>();
         if (!mayStartAtBoot()) {
             warnings.add(CheckView.warning(
@@ -79,7 +79,8 @@ public final class SetupChecks {
         settings.flatMap(member -> probe.findGatewayFault(member, invocation.version()))
                 .ifPresent(fault -> warnings.add(CheckView.warning(
                         HostWarning.JSON_GATEWAY.wireName(),
-                        "etcd's JSON gateway, which Patroni needs, " + (fault == HttpApiProbe.GatewayFault.OFF ? "is off." : "fails."),
+                        "etcd's JSON gateway, which Patroni needs, "
+                                + (fault == HttpApiProbe.GatewayFault.OFF ? "is off." : "fails."),
                         "Clients that use HTTP instead of gRPC fail, although etcdctl works.",
                         unit.spelling().spell(fault.remedy()))));
         if (settings.filter(probe::hasV2Data).isPresent()) {

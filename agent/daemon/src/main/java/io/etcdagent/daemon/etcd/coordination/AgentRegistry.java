@@ -40,7 +40,9 @@ public final class AgentRegistry implements AutoCloseable {
                         && settings.keySet().stream().allMatch(FieldRules::isId)
                         && settings.values().stream().allMatch(value -> value != null && FieldRules.isId(value)));
         List<String> warnings = Objects.requireNonNullElse(agent.warnings(), List.of());
-        require("warnings", warnings.size() <= 64 && warnings.stream().allMatch(id -> id != null && FieldRules.isId(id)));
+        require(
+                "warnings",
+                warnings.size() <= 64 && warnings.stream().allMatch(id -> id != null && FieldRules.isId(id)));
     });
 
     private static final Logger log = LoggerFactory.getLogger(AgentRegistry.class);

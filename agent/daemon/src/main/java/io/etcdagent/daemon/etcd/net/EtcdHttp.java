@@ -160,11 +160,18 @@ public class EtcdHttp {
      * @param body the ASCII body of a POST, or empty for a GET
      */
     public ProbeResponse request(URI endpoint, String path, String body, Duration timeout) throws ProbeException {
-        return exchange(endpoint, path, body, timeout, true, (response, roundTrip) ->
-                new ProbeResponse(roundTrip, new String(response.readNBytes(64 << 10), StandardCharsets.ISO_8859_1)));
+        return exchange(
+                endpoint,
+                path,
+                body,
+                timeout,
+                true,
+                (response, roundTrip) -> new ProbeResponse(
+                        roundTrip, new String(response.readNBytes(64 << 10), StandardCharsets.ISO_8859_1)));
     }
 
-    private <T> T exchange(URI endpoint, String path, String body, Duration timeout, boolean requireCa, ResponseReader<T> reader)
+    private <T> T exchange(
+            URI endpoint, String path, String body, Duration timeout, boolean requireCa, ResponseReader<T> reader)
             throws ProbeException {
         Deadline deadline = Deadline.after(timeout, nanoClock);
         Stage stage = Stage.RESOLVE;

@@ -1,8 +1,6 @@
 package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.host.files.Fingerprint;
-import java.util.HashSet;
-
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.UnitSpelling;
@@ -22,6 +20,7 @@ import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -70,7 +69,8 @@ public final class SystemdUnit implements EtcdUnit {
             Set.of("disabled", "enabled-runtime", "linked", "linked-runtime");
 
     /** The properties that list the units which start a unit. Older versions of systemd lack some of them. */
-    private static final List<String> STARTED_BY = List.of("WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy");
+    private static final List<String> STARTED_BY =
+            List.of("WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy");
 
     /** The directories that change with a daemon-reload, and when a service is enabled without one. */
     private static final List<String> ENABLEMENT_DIRECTORIES =
@@ -161,7 +161,10 @@ public final class SystemdUnit implements EtcdUnit {
 
     @Override
     public boolean mayStartAtBoot() throws UnitException {
-        List<Fingerprint> inputs = ENABLEMENT_DIRECTORIES.stream().map(Path::of).map(Fingerprint::of).toList();
+        List<Fingerprint> inputs = ENABLEMENT_DIRECTORIES.stream()
+                .map(Path::of)
+                .map(Fingerprint::of)
+                .toList();
         if (!enablement.inputs().equals(inputs)) {
             enablement = new Enablement(inputs, mayStartAtBoot(unit.value(), new HashSet<>()));
         }
@@ -181,7 +184,9 @@ public final class SystemdUnit implements EtcdUnit {
             return true;
         }
         ServiceProperties properties = ServiceProperties.read(
-                systemctl, candidate, Stream.concat(Stream.of("UnitFileState"), STARTED_BY.stream()).toList());
+                systemctl,
+                candidate,
+                Stream.concat(Stream.of("UnitFileState"), STARTED_BY.stream()).toList());
         if (!Set.of("disabled", "linked").contains(properties.get("UnitFileState"))) {
             return true;
         }

@@ -1,21 +1,20 @@
 package io.etcdagent.daemon.observation.history;
 
-import java.util.concurrent.TimeUnit;
-
-import java.util.ArrayList;
-import java.util.Comparator;
-import java.time.Duration;
+import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
-import java.time.Instant;
-import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.LastIncident;
+import io.etcdagent.protocol.WireEnum;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
-import io.etcdagent.protocol.WireEnum;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Turns the conditions that consecutive health checks have found into a bounded list of incidents. Durations come from
@@ -52,10 +51,15 @@ public final class IncidentTracker {
      * @param diagnosis see {@link Incident#diagnosis}
      */
     @Json
-    public record Cause(List<String> members, String message, Certainty certainty, @Nullable String diagnosis) {
+    public record Cause(
+            List<String> members,
+            String message,
+            Certainty certainty,
+            @Nullable String diagnosis) {
 
         public Cause {
-            message = message.length() > MAX_CAUSE_LENGTH ? message.substring(0, MAX_CAUSE_LENGTH - 3) + "..." : message;
+            message =
+                    message.length() > MAX_CAUSE_LENGTH ? message.substring(0, MAX_CAUSE_LENGTH - 3) + "..." : message;
         }
 
         /** Returns the cause that explains more, or else this one, because recovery has symptoms of its own. */
@@ -84,7 +88,8 @@ public final class IncidentTracker {
             IncidentKind kind, Cause cause, long start, long end, long durationMillis, int count, boolean open) {
 
         private boolean isAbout(IncidentKind otherKind, Cause other) {
-            return kind == otherKind && (kind != IncidentKind.MEMBER_DOWN || cause.members().equals(other.members()));
+            return kind == otherKind
+                    && (kind != IncidentKind.MEMBER_DOWN || cause.members().equals(other.members()));
         }
 
         private Entry plus(Entry repetition) {
@@ -158,19 +163,23 @@ public final class IncidentTracker {
                     continue;
                 }
                 long start = now.toEpochMilli();
-                known = new Tracked(new Entry(condition.kind(), condition.cause(), start, start, 0, 1, true), nanos, false);
+                known = new Tracked(
+                        new Entry(condition.kind(), condition.cause(), start, start, 0, 1, true), nanos, false);
             }
             boolean explained = condition.explained();
             Cause cause = known.entry().cause();
-            Entry entry = known.extend(nanos, explained ? cause : cause.orBetter(condition.cause()), true).entry();
-            boolean lasting = !explained && entry.durationMillis() >= condition.minDuration().toMillis();
+            Entry entry = known.extend(nanos, explained ? cause : cause.orBetter(condition.cause()), true)
+                    .entry();
+            boolean lasting = !explained
+                    && entry.durationMillis() >= condition.minDuration().toMillis();
             continued.add(new Tracked(entry, nanos, known.confirmed() || lasting));
         }
         ongoing.stream()
                 .filter(Tracked::confirmed)
                 .forEach(over -> end(over.extend(nanos, over.entry().cause(), false)));
         ongoing = continued;
-        ended.replaceAll(over -> over.entry().open() ? over.extend(over.endNanos(), over.entry().cause(), false) : over);
+        ended.replaceAll(over ->
+                over.entry().open() ? over.extend(over.endNanos(), over.entry().cause(), false) : over);
         updated = true;
         return !before.equals(confirmed().map(Entry::cause).toList());
     }
@@ -199,7 +208,8 @@ public final class IncidentTracker {
     /** Adds an incident that is already over. */
     public void add(IncidentKind kind, Cause cause, Duration duration, Instant end, long endNanos) {
         long start = end.minus(duration).toEpochMilli();
-        end(new Tracked(new Entry(kind, cause, start, end.toEpochMilli(), duration.toMillis(), 1, false), endNanos, true));
+        end(new Tracked(
+                new Entry(kind, cause, start, end.toEpochMilli(), duration.toMillis(), 1, false), endNanos, true));
     }
 
     private void end(Tracked incident) {
@@ -238,7 +248,8 @@ public final class IncidentTracker {
         return Stream.concat(
                         ended.stream().map(over -> over.entry().toView(false)),
                         confirmed().map(entry -> entry.toView(true)))
-                .sorted(Comparator.comparing((Incident incident) -> Instant.parse(incident.startedAt())).reversed())
+                .sorted(Comparator.comparing((Incident incident) -> Instant.parse(incident.startedAt()))
+                        .reversed())
                 .toList();
     }
 

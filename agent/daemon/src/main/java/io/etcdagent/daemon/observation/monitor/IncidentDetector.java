@@ -1,37 +1,36 @@
 package io.etcdagent.daemon.observation.monitor;
 
-import java.util.ArrayList;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import java.util.Comparator;
-import io.etcdagent.protocol.DiagnosisId;
-import java.time.Duration;
-import io.etcdagent.daemon.observation.cluster.Finding;
-import java.util.HashMap;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.IncidentKind;
-import io.etcdagent.daemon.observation.history.IncidentTracker;
-import java.time.Instant;
-import java.util.List;
-import io.etcdagent.daemon.observation.cluster.Liveness;
-import java.util.Map;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
-import org.jspecify.annotations.Nullable;
-import java.util.Optional;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Rank;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
-import java.util.Set;
-import java.util.stream.Stream;
 import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.protocol.Verdict;
-
+import io.etcdagent.daemon.observation.history.IncidentTracker;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Cause;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.Verdict;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** Decides what is wrong in a health check, and whether it was planned. Does no I/O. Not thread-safe. */
 final class IncidentDetector {
@@ -62,7 +61,8 @@ final class IncidentDetector {
 
         Cause cause() {
             String name = before.leader().name();
-            String message = name + " lost the leadership, and " + after.leader().name() + " was elected.";
+            String message =
+                    name + " lost the leadership, and " + after.leader().name() + " was elected.";
             return new Cause(List.of(name), message, Certainty.SYMPTOM, null);
         }
     }
@@ -111,7 +111,8 @@ final class IncidentDetector {
 
         HealthReport report = verdicts.report(observation, Duration.ZERO, Verdicts.AdditionalReasons.NONE);
         List<Member> planned = members.stream()
-                .filter(member -> isSince(maintenanceNanos, member, before.cluster().observedAtNanos()))
+                .filter(member ->
+                        isSince(maintenanceNanos, member, before.cluster().observedAtNanos()))
                 .toList();
         // systemd can restart etcd between two checks.
         boolean restarted = observation.unit().isPresent()
@@ -147,8 +148,7 @@ final class IncidentDetector {
         boolean expected = (voters.size() <= 2 && planned.stream().anyMatch(voters::contains))
                 || (leadership == null && planned.stream().anyMatch(view::isLocal));
         Cause cause = explain(silent, report.reasons().stream(), view.findings(), view);
-        return new Condition(
-                IncidentKind.NO_QUORUM, cause, MIN_READ_OUTAGE, expected);
+        return new Condition(IncidentKind.NO_QUORUM, cause, MIN_READ_OUTAGE, expected);
     }
 
     private Condition memberDown(Member member, ClusterView view, HealthReport report, boolean planned) {
@@ -156,10 +156,13 @@ final class IncidentDetector {
         // If no majority responds, this host may be the one that is cut off.
         boolean failed = exited
                 || (view.status(member.id()).isEmpty()
-                        && 2 * view.statusByMember().size() > view.observations().size());
+                        && 2 * view.statusByMember().size()
+                                > view.observations().size());
         Cause cause = explain(
                 List.of(view.name(member)),
-                report.reasons().stream().filter(reason -> reason.memberIds().contains(member.id().hex())),
+                report.reasons().stream()
+                        .filter(reason ->
+                                reason.memberIds().contains(member.id().hex())),
                 view.findingsAbout(member),
                 view);
         if (failed && cause.diagnosis() == null) {
@@ -173,20 +176,23 @@ final class IncidentDetector {
     }
 
     /** Returns the first reason as a cause, without its log line, which not every role may read. */
-    private static Cause explain(List<String> members, Stream<Reason> reasons, List<Finding> findings, ClusterView view) {
+    private static Cause explain(
+            List<String> members, Stream<Reason> reasons, List<Finding> findings, ClusterView view) {
         Reason reason = reasons.findFirst().orElse(null);
         if (reason == null) {
             return new Cause(members, "The cause is unknown.", Certainty.SYMPTOM, null);
         }
         if (!reason.is(ReasonKind.FINDING) || findings.isEmpty()) {
-            Certainty certainty = reason.is(ReasonKind.QUORUM) && !members.isEmpty() ? Certainty.INFERRED : Certainty.SYMPTOM;
+            Certainty certainty =
+                    reason.is(ReasonKind.QUORUM) && !members.isEmpty() ? Certainty.INFERRED : Certainty.SYMPTOM;
             return new Cause(members, reason.message(), certainty, null);
         }
         // The reason would also say how many seconds ago the finding was reported.
         Finding finding = findings.get(0);
         Rank rank = finding.rank(view);
         String message = finding.describe(view) + ".";
-        return finding.is(Symptom.Category.FAULT) || (rank.harm() != Rank.Harm.NONE && rank.basis() != Rank.Basis.INFERRED)
+        return finding.is(Symptom.Category.FAULT)
+                        || (rank.harm() != Rank.Harm.NONE && rank.basis() != Rank.Basis.INFERRED)
                 ? new Cause(members, message, Certainty.DIAGNOSED, finding.id().wireName())
                 : new Cause(members, message, Certainty.INFERRED, null);
     }
@@ -195,7 +201,8 @@ final class IncidentDetector {
     private Optional<Cause> findDegradation(ClusterView view, HealthReport report) {
         long since = view.observedAtNanos() - MEASUREMENT_DELAY.toNanos();
         List<Finding> findings = view.findings().stream()
-                .filter(finding -> finding.rank(view).harm() != Rank.Harm.NONE && !REPETITIONS.contains(finding.symptom()))
+                .filter(finding ->
+                        finding.rank(view).harm() != Rank.Harm.NONE && !REPETITIONS.contains(finding.symptom()))
                 .filter(finding -> finding.suspects(view).stream()
                         .flatMap(id -> view.find(id).stream())
                         .noneMatch(member -> isSince(maintenanceNanos, member, since)))
@@ -206,7 +213,8 @@ final class IncidentDetector {
                     || reason.is(ReasonKind.LOST_WRITES)
                     || (reason.is(ReasonKind.ALARM) && !view.alarms().isEmpty())
                     || (reason.is(ReasonKind.FINDING) && !findings.isEmpty())
-                    || view.rolledBackMembers().keySet().stream().anyMatch(id -> reason.memberIds().contains(id.hex()))) {
+                    || view.rolledBackMembers().keySet().stream()
+                            .anyMatch(id -> reason.memberIds().contains(id.hex()))) {
                 List<String> names = report.members().stream()
                         .filter(member -> reason.memberIds().contains(member.id()))
                         .map(HealthReport.MemberHealth::name)
@@ -227,7 +235,8 @@ final class IncidentDetector {
                 .orElse(null);
         Member leader = status == null ? null : view.find(status.leader()).orElse(null);
         if (status != null && leader != null) {
-            Leadership current = new Leadership(leader, status.raftTerm(), observation.observedAt(), view.observedAtNanos());
+            Leadership current =
+                    new Leadership(leader, status.raftTerm(), observation.observedAt(), view.observedAtNanos());
             if (leadership != null && current.term() > leadership.term()) {
                 elections.add(new Election(leadership, current));
             }
@@ -241,7 +250,8 @@ final class IncidentDetector {
      */
     List<Election> takeElections(ClusterView view) {
         List<Election> due = elections.stream()
-                .filter(election -> view.observedAtNanos() - election.after().nanos() >= IncidentTracker.RECORD_DELAY.toNanos())
+                .filter(election ->
+                        view.observedAtNanos() - election.after().nanos() >= IncidentTracker.RECORD_DELAY.toNanos())
                 .toList();
         elections.removeAll(due);
         return due.stream().filter(election -> isUnplanned(election, view)).toList();

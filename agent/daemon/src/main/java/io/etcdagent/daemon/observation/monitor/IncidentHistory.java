@@ -1,38 +1,36 @@
 package io.etcdagent.daemon.observation.monitor;
 
-import java.io.UncheckedIOException;
-
-import java.util.ArrayList;
-import io.etcdagent.daemon.host.systemd.BootIdSource;
-import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.host.time.Deadline;
-import java.time.Duration;
-import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import java.io.IOException;
-import io.etcdagent.protocol.Incident;
-import io.etcdagent.protocol.IncidentKind;
-import io.etcdagent.daemon.observation.history.IncidentTracker;
-import java.time.Instant;
 import io.avaje.jsonb.Json;
-import io.etcdagent.protocol.LastIncident;
-import java.util.List;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import org.jspecify.annotations.Nullable;
-import java.util.Optional;
-import java.nio.file.Path;
-import io.etcdagent.daemon.observation.cluster.StateFile;
-import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.host.systemd.BootIdSource;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
-
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.StateFile;
+import io.etcdagent.daemon.observation.history.IncidentTracker;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Cause;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Entry;
 import io.etcdagent.daemon.observation.monitor.IncidentDetector.Election;
+import io.etcdagent.protocol.Incident;
+import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.protocol.LastIncident;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Records the incidents that this host sees, and the times in which its agent did not run. Health checks and requests
@@ -117,7 +115,11 @@ public final class IncidentHistory {
         }
         if (!saved.stopped()) {
             String cause = rebooted ? "The host crashed or lost power" : "The agent crashed or was killed";
-            addOwn(IncidentKind.AGENT_DOWN, cause + ". The start is when the agent last saved its history.", Certainty.EXITED, downtime);
+            addOwn(
+                    IncidentKind.AGENT_DOWN,
+                    cause + ". The start is when the agent last saved its history.",
+                    Certainty.EXITED,
+                    downtime);
         } else if (rebooted || downtime.compareTo(MAX_RESTART_TIME) > 0) {
             String cause = rebooted ? "The host was rebooted without the restart lock." : "The agent was stopped.";
             addOwn(IncidentKind.AGENT_DOWN, cause, Certainty.INFERRED, downtime);
@@ -154,7 +156,8 @@ public final class IncidentHistory {
     /** Records a health check. Does not block. */
     public synchronized void onHealthCheck(HealthObservation observation, CachedDisruption.State disruption) {
         ClusterView view = observation.cluster();
-        localName = view.localMember().filter(Member::isStarted).map(Member::name).orElse(localName);
+        localName =
+                view.localMember().filter(Member::isStarted).map(Member::name).orElse(localName);
         onDisruption(disruption);
         detectPause();
         if (pausedSinceCheck) {

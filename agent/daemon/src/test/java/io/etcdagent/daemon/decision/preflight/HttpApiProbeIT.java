@@ -1,41 +1,42 @@
 package io.etcdagent.daemon.decision.preflight;
 
-import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
-import io.etcdagent.daemon.etcd.tls.ClientTls;
-import java.time.Duration;
-import io.etcdagent.testkit.EtcdBinaries;
-import io.etcdagent.daemon.etcd.net.EtcdHttp;
-import io.etcdagent.testkit.EtcdProcess;
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-import java.nio.file.Files;
-import java.io.IOException;
-import java.net.InetAddress;
-import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
-import java.util.List;
-import io.etcdagent.testkit.LocalCluster;
-import io.etcdagent.daemon.etcd.settings.LocalMember;
-import java.util.Optional;
-import java.nio.file.Path;
-import java.net.ServerSocket;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.StandardOpenOption;
-import java.util.stream.Stream;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.Test;
-import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.daemon.etcd.tls.TlsFiles;
-import java.net.URI;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.preflight.HttpApiProbe.GatewayFault;
+import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
+import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.LocalCluster;
+import io.etcdagent.testkit.TestCertificates;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.net.Socket;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class HttpApiProbeIT {
-    private static final String STATUS_PATH = (EtcdBinaries.minorVersion() == 3 ? "/v3beta" : "/v3") + "/maintenance/status";
+    private static final String STATUS_PATH =
+            (EtcdBinaries.minorVersion() == 3 ? "/v3beta" : "/v3") + "/maintenance/status";
     private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
     @TempDir
@@ -47,10 +48,16 @@ class HttpApiProbeIT {
     private LocalMember settings(EtcdProcess etcd, String... overrides) throws IOException {
         Stream<String> lines = etcd.command().stream()
                 .filter(word -> word.startsWith("--"))
-                .map(flag -> (flag.contains("=") ? flag : flag + "=true").substring(2).split("=", 2))
+                .map(flag -> (flag.contains("=") ? flag : flag + "=true")
+                        .substring(2)
+                        .split("=", 2))
                 .map(flag -> EtcdSettings.variable(flag[0]) + "=" + flag[1]);
-        Path file = Files.write(directory.resolve("env"), Stream.concat(lines, Stream.of(overrides)).toList());
-        return ChildProcessDiscovery.discover(EtcdBinaries.etcd(), file, directory).member().orElseThrow();
+        Path file = Files.write(
+                directory.resolve("env"),
+                Stream.concat(lines, Stream.of(overrides)).toList());
+        return ChildProcessDiscovery.discover(EtcdBinaries.etcd(), file, directory)
+                .member()
+                .orElseThrow();
     }
 
     private static Optional<GatewayFault> fault(HttpApiProbe probe, LocalMember member) {
@@ -106,16 +113,21 @@ class HttpApiProbeIT {
             TestCertificates certificates = cluster.certificates();
             List<String> names = List.of("IP:" + etcd.clientUrl().getHost());
             IssuedCertificate client = certificates.issue("probe", names);
-            TlsFiles files = new TlsFiles(certificates.ca(), Optional.of(client.certificate()), Optional.of(client.key()));
+            TlsFiles files =
+                    new TlsFiles(certificates.ca(), Optional.of(client.certificate()), Optional.of(client.key()));
             http = new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime);
             LocalMember before = settings(etcd);
-            assertEquals(200, http.request(etcd.clientUrl(), STATUS_PATH, "{}", TIMEOUT).status());
+            assertEquals(
+                    200,
+                    http.request(etcd.clientUrl(), STATUS_PATH, "{}", TIMEOUT).status());
             assertEquals(Optional.empty(), fault(before));
             assertFalse(Files.readString(etcd.logFile()).contains("rejected connection"));
 
             etcd.kill();
             IssuedCertificate server = certificates.issueServerOnly("server", names);
-            Files.write(before.settings().path("cert-file").orElseThrow().value(), Files.readAllBytes(server.certificate()));
+            Files.write(
+                    before.settings().path("cert-file").orElseThrow().value(),
+                    Files.readAllBytes(server.certificate()));
             Files.write(before.settings().path("key-file").orElseThrow().value(), Files.readAllBytes(server.key()));
             etcd.start();
             cluster.awaitHealthy(TIMEOUT);

@@ -305,11 +305,20 @@ class SystemdUnitTest {
 
     @ParameterizedTest
     @CsvSource({
-        "enabled, '', true", "static, '', true", "indirect, '', true", "alias, '', true", "generated, '', true",
-        "enabled-runtime, '', true", "disabled, '', false", "linked, '', false", "disabled, cycle.service, false",
-        "disabled, cycle.service patroni.service, true", "disabled, dev-sdb.device, true"
+        "enabled, '', true",
+        "static, '', true",
+        "indirect, '', true",
+        "alias, '', true",
+        "generated, '', true",
+        "enabled-runtime, '', true",
+        "disabled, '', false",
+        "linked, '', false",
+        "disabled, cycle.service, false",
+        "disabled, cycle.service patroni.service, true",
+        "disabled, dev-sdb.device, true"
     })
-    void mayStartAtBoot_followsStateAndUnitsThatWantIt(String state, String wantedBy, boolean expected) throws Exception {
+    void mayStartAtBoot_followsStateAndUnitsThatWantIt(String state, String wantedBy, boolean expected)
+            throws Exception {
         systemd.setProperties(Map.of("UnitFileState", state, "WantedBy", wantedBy));
         systemd.setProperties("patroni.service", Map.of("UnitFileState", "enabled"));
         SystemdUnit unit = unit();

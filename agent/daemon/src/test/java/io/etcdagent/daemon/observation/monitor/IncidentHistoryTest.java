@@ -1,51 +1,50 @@
 package io.etcdagent.daemon.observation.monitor;
 
-import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import org.junit.jupiter.api.BeforeEach;
-import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import org.junit.jupiter.params.provider.CsvSource;
-import io.etcdagent.daemon.observation.cluster.Detail;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import java.time.Duration;
-import io.etcdagent.daemon.testing.FakeTime;
-import io.etcdagent.daemon.testing.FakeUnit;
-import java.nio.file.Files;
-import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import java.io.IOException;
-import io.etcdagent.protocol.Incident;
-import io.etcdagent.protocol.IncidentKind;
-import java.time.Instant;
-import java.util.stream.IntStream;
-import java.util.List;
-import io.etcdagent.daemon.observation.cluster.Liveness;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.etcd.model.MemberStatus;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.testing.Observations;
-import io.etcdagent.protocol.OperationKind;
-import java.util.Optional;
-import org.junit.jupiter.params.ParameterizedTest;
-import java.nio.file.Path;
-import io.etcdagent.protocol.Phase;
-import io.etcdagent.daemon.host.systemd.ServiceResult;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
-import java.util.stream.Stream;
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.Test;
-import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.host.systemd.UnitState;
-import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
-
 import static io.etcdagent.daemon.testing.Observations.id;
 import static io.etcdagent.daemon.testing.Observations.partitioned;
 import static io.etcdagent.daemon.testing.Observations.unreachable;
 import static io.etcdagent.daemon.testing.Observations.voter;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.cluster.Detail;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.daemon.testing.Observations;
+import io.etcdagent.protocol.Incident;
+import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Feeds health checks to the history on the host of m1, five seconds apart. */
 class IncidentHistoryTest {
@@ -59,7 +58,8 @@ class IncidentHistoryTest {
 
     private Duration elapsed = Duration.ZERO;
     private Duration clockStep = Duration.ZERO;
-    private final FakeTime time = new FakeTime(() -> elapsed.toNanos(), () -> START.plus(elapsed).plus(clockStep));
+    private final FakeTime time =
+            new FakeTime(() -> elapsed.toNanos(), () -> START.plus(elapsed).plus(clockStep));
     private String bootId = "first";
     private State record = new State.Absent();
     private List<Finding> findings = List.of();
@@ -96,11 +96,31 @@ class IncidentHistoryTest {
                 .mapToObj(number -> Stream.of(unwell)
                         .filter(member -> member.member().id().equals(id(number)))
                         .findFirst()
-                        .orElseGet(() -> voter(number, 9).withStatus(new MemberStatus(
-                                ClusterFixture.CLUSTER_ID, id(number), "3.5.0", id(leader), false, term, 9, 9, 1, 1, 1, List.of(), false))))
+                        .orElseGet(() -> voter(number, 9)
+                                .withStatus(new MemberStatus(
+                                        ClusterFixture.CLUSTER_ID,
+                                        id(number),
+                                        "3.5.0",
+                                        id(leader),
+                                        false,
+                                        term,
+                                        9,
+                                        9,
+                                        1,
+                                        1,
+                                        1,
+                                        List.of(),
+                                        false))))
                 .toArray(MemberObservation[]::new);
         UnitState unit = new UnitState(
-                ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 42, ServiceResult.SUCCESS, 0, restarts);
+                ActiveState.ACTIVE,
+                "running",
+                Optional.of("run"),
+                Optional.empty(),
+                42,
+                ServiceResult.SUCCESS,
+                0,
+                restarts);
         for (int i = 0; i < times; i++) {
             advance(5);
             ClusterView view = Observations.clusterView(1, members).toBuilder()
@@ -113,7 +133,16 @@ class IncidentHistoryTest {
 
     private static State maintenanceOf(int number) {
         Disruption disruption = new Disruption(
-                "op", OperationKind.RESTART, "c", id(number).hex(), "m" + number, "host", Phase.STOPPED, "", "root", "");
+                "op",
+                OperationKind.RESTART,
+                "c",
+                id(number).hex(),
+                "m" + number,
+                "host",
+                Phase.STOPPED,
+                "",
+                "root",
+                "");
         return new State.Present(new StoredDisruption(disruption, 1, 1));
     }
 
@@ -139,7 +168,9 @@ class IncidentHistoryTest {
         check(1);
 
         assertIncidents("member-down [m3] 25s x1");
-        assertEquals("The etcd process of m3 is suspended by a signal.", history.list().get(0).cause());
+        assertEquals(
+                "The etcd process of m3 is suspended by a signal.",
+                history.list().get(0).cause());
         assertEquals("2030-01-01T00:00:05Z", history.list().get(0).startedAt());
     }
 
@@ -262,7 +293,8 @@ class IncidentHistoryTest {
         "true, second, false, 20, 1",
         "false, second, false, -600, 1"
     })
-    void agentDowntime_countsUnlessPlanned(boolean orderly, String nextBoot, boolean locked, int seconds, int expected) {
+    void agentDowntime_countsUnlessPlanned(
+            boolean orderly, String nextBoot, boolean locked, int seconds, int expected) {
         record = locked ? maintenanceOf(1) : record;
         check(1);
         history.flush(orderly);

@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.operation.engine;
 
-import java.util.Optional;
-
 import static io.etcdagent.daemon.operation.engine.EngineFixture.NODE;
 import static io.etcdagent.daemon.operation.engine.EngineFixture.checkpoint;
 import static io.etcdagent.daemon.operation.engine.EngineFixture.newCheckpoint;
@@ -31,6 +29,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;

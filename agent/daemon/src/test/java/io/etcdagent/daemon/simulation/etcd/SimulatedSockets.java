@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.simulation.etcd;
 
-
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;

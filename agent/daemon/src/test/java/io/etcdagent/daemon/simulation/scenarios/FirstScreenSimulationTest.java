@@ -1,9 +1,5 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
-import io.etcdagent.daemon.etcd.client.EtcdConnection;
-import io.etcdagent.daemon.etcd.model.KeyValue;
-import io.etcdagent.daemon.simulation.host.SimulatedAgent;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -11,6 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.decision.advice.RepairPlanner;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.simulation.host.SimulatedAgent;
 import io.etcdagent.daemon.simulation.host.SimulatedHost;
 import io.etcdagent.daemon.simulation.kernel.Scheduler;
 import io.etcdagent.daemon.simulation.kernel.Statistics.Outcome;
@@ -333,7 +332,8 @@ class FirstScreenSimulationTest {
     void warningOfOneHost_isWrittenOnceShownByOthersAndExpiresWithItsAgent() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
-            EtcdConnection etcd = cluster.fixture.etcd
+            EtcdConnection etcd = cluster.fixture
+                    .etcd
                     .connections("host1", scheduler.newProcess("etcdctl"))
                     .get(cluster.host1.agentEndpoint());
             String agents = SimulatedAgent.KEYS.agents();

@@ -1,21 +1,22 @@
 package io.etcdagent.daemon.simulation.scenarios;
 
-import java.time.Duration;
-import io.etcdagent.protocol.GuardRequest;
-import io.etcdagent.protocol.Incident;
-import io.etcdagent.protocol.IncidentKind;
-import java.util.List;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationState;
-import java.util.Optional;
-import io.etcdagent.daemon.simulation.kernel.Scheduler;
-import io.etcdagent.daemon.simulation.host.SimulatedGuard;
-import io.etcdagent.daemon.simulation.host.SimulatedHost;
-import org.junit.jupiter.api.Test;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.simulation.host.SimulatedGuard;
+import io.etcdagent.daemon.simulation.host.SimulatedHost;
+import io.etcdagent.daemon.simulation.kernel.Scheduler;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.Incident;
+import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
 
 /** Tests what the agents of a whole cluster record as incidents. */
 class IncidentSimulationTest {
@@ -36,7 +37,8 @@ class IncidentSimulationTest {
             for (OperationKind kind : List.of(OperationKind.DEFRAGMENT, OperationKind.STOP, OperationKind.START)) {
                 fixture.submit(target, OperationRequest.of(kind));
                 fixture.awaitIdle(target);
-                assertEquals(OperationState.SUCCEEDED, fixture.lastOperation(target).state());
+                assertEquals(
+                        OperationState.SUCCEEDED, fixture.lastOperation(target).state());
                 fixture.pick(fixture.hosts).restartAgent();
                 fixture.settle();
             }
@@ -80,7 +82,8 @@ class IncidentSimulationTest {
                         ? List.of(IncidentKind.AGENT_DOWN)
                         : List.of(IncidentKind.MEMBER_DOWN, IncidentKind.ELECTION);
                 assertTrue(kinds.containsAll(expected), host.name() + ": " + incidents);
-                assertNotNull(host.call(api -> api.health().health()).orElseThrow().lastIncident());
+                assertNotNull(
+                        host.call(api -> api.health().health()).orElseThrow().lastIncident());
             }
         });
     }
