@@ -12,12 +12,14 @@ create_tree() {
     package=etcd-agent
     [ "$1" = native ] || package=etcd-agent-jvm
     tree=$work/$1
-    lib_dir=$tree/usr/lib/etcd-agent
+    # SELinux labels this directory bin_t. A service started from /usr/lib would stay in systemd's own domain.
+    lib_dir=$tree/usr/libexec/etcd-agent
     rm -rf "$tree"
-    mkdir -p "$tree/usr/lib"
+    mkdir -p "$tree/usr/libexec"
     "install_$1_program"
     install_commands
     install_units
+    install_compatibility_links
     install_docs
     install_monitoring
     install_generated_files
@@ -38,7 +40,7 @@ install_native_program() {
 # A launcher script replaces the binary. Netty's libraries for all architectures are installed in the same directory.
 install_jvm_program() {
     local jar
-    install_file 0755 "$sources/jvm/etcd-agent" /usr/lib/etcd-agent/etcd-agent
+    install_file 0755 "$sources/jvm/etcd-agent" /usr/libexec/etcd-agent/etcd-agent
     install_file 0644 "$sources/jvm/05-jvm.conf" /usr/lib/systemd/system/etcd-agent.service.d/05-jvm.conf
     for jar in "$target"/image/lib/*.jar; do
         case $jar in
@@ -52,8 +54,8 @@ install_jvm_program() {
 # The agent and etcd-agentctl are symlinks to one program.
 install_commands() {
     mkdir -p "$tree/usr/bin" "$tree/usr/sbin"
-    ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/bin/etcd-agentctl"
-    ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/sbin/etcd-agent"
+    ln -s ../libexec/etcd-agent/etcd-agent "$tree/usr/bin/etcd-agentctl"
+    ln -s ../libexec/etcd-agent/etcd-agent "$tree/usr/sbin/etcd-agent"
     install_file 0755 "$root/packaging/src/image/bin/etcd-health.sh" /usr/bin/etcd-health.sh
 }
 
@@ -75,15 +77,26 @@ install_units() {
     install_file 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf
     install_file 0644 "$units/etcd-agent.tmpfiles" /usr/lib/tmpfiles.d/etcd-agent.conf
     install_file 0644 "$units/etcd-agent.preset" /usr/lib/systemd/system-preset/90-etcd-agent.preset
-    install_file 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
-    install_file 0755 "$units/etcd-agent-guard" /usr/lib/etcd-agent/etcd-agent-guard
-    install_file 0755 "$units/etcd-agent-helper" /usr/lib/etcd-agent/etcd-agent-helper
-    install_file 0755 "$units/etcd-agent-check-hook" /usr/lib/etcd-agent/etcd-agent-check-hook
-    install_file 0755 "$units/etcd-agent-hook-version" /usr/lib/etcd-agent/etcd-agent-hook-version
+    install_file 0755 "$units/etcd-agent-adapt" /usr/libexec/etcd-agent/etcd-agent-adapt
+    install_file 0755 "$units/etcd-agent-guard" /usr/libexec/etcd-agent/etcd-agent-guard
+    install_file 0755 "$units/etcd-agent-helper" /usr/libexec/etcd-agent/etcd-agent-helper
+    install_file 0755 "$units/etcd-agent-check-hook" /usr/libexec/etcd-agent/etcd-agent-check-hook
+    install_file 0755 "$units/etcd-agent-hook-version" /usr/libexec/etcd-agent/etcd-agent-hook-version
     install_file 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent
     install_file 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README
     install_file 0644 "$sources/backup.d/README" /etc/etcd-agent/backup.d/README
     install_file 0755 "$sources/backup.d/rehearsal" /etc/etcd-agent/backup.d/rehearsal
+}
+
+# Links the paths of 0.3.0 to the programs. They are still used by the units that systemd has loaded during an upgrade,
+# by operators' drop-ins and hooks, by the Ansible role, and by the postrm of 0.3.0, which would otherwise purge the
+# state of its replacement. Each file has its own link, because dpkg and rpm do not replace a directory with a link.
+install_compatibility_links() {
+    local name
+    mkdir -p "$tree/usr/lib/etcd-agent"
+    for name in etcd-agent{,-adapt,-guard,-helper,-check-hook,-hook-version}; do
+        ln -s "../../libexec/etcd-agent/$name" "$tree/usr/lib/etcd-agent/$name"
+    done
 }
 
 install_docs() {

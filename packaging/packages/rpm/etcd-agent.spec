@@ -60,6 +60,7 @@ install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../d
 %config(noreplace) /etc/etcd-agent/*.d/*
 /usr/bin/*
 /usr/sbin/*
+/usr/libexec/etcd-agent
 /usr/lib/etcd-agent
 /usr/lib/systemd/system/*
 /usr/lib/systemd/system-preset/*

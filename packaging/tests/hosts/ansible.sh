@@ -8,7 +8,7 @@ scenario_ansible_role() {
     assert create_admin_host && assert for_each_host prepare_for_ansible && assert install_example_play || return 1
 
     assert play_changes 1 --limit host1 --check --diff &&
-        assert on_host host1 test ! -e /usr/lib/etcd-agent -a ! -e /etc/default/etcd-agent || return 1
+        assert on_host host1 test ! -e /usr/libexec/etcd-agent -a ! -e /etc/default/etcd-agent || return 1
     assert play_changes 3 && assert await_idle_cluster && assert for_each_host guard_is_active &&
         assert exits_with 0 on_host host2 etcd-agent --check-config && assert output_contains 6h || return 1
 

@@ -108,7 +108,7 @@ scenario_evidence_no_restart_that_would_be_refused() {
 # As in PGDG's package, only root can enter the directory of the settings. Here the file is closed too.
 scenario_evidence_unreadable_settings() {
     local file=/etc/etcd-private/etcd.conf drop_in=/etc/systemd/system/etcd.service.d/private.conf
-    assert exits_with 0 on_host host3 /usr/lib/etcd-agent/etcd-agent-adapt && assert output_lacks warning &&
+    assert exits_with 0 on_host host3 /usr/libexec/etcd-agent/etcd-agent-adapt && assert output_lacks warning &&
         assert on_host host3 sh -ec "install -d -m 0750 ${file%/*}; install -m 0600 $(settings_file) $file; mkdir -p ${drop_in%/*}
             printf '[Service]\nEnvironmentFile=\nEnvironmentFile=-$file\n' >$drop_in; systemctl daemon-reload" || return 1
     assert exits_with 0 ctl host3 gates && assert output_contains 'SKIP preflight' &&

@@ -193,7 +193,7 @@ enable_authentication() {
 # switch_layout LAYOUT [VARIABLE=VALUE…]: restarts the victim with a different unit, and reconfigures its agent.
 switch_layout() {
     on_host "$victim" systemctl stop etcd && write_layout "$@" && on_host "$victim" systemctl start etcd &&
-        await 60 member_is_healthy "$victim" && on_host_quietly "$victim" /usr/lib/etcd-agent/etcd-agent-adapt &&
+        await 60 member_is_healthy "$victim" && on_host_quietly "$victim" /usr/libexec/etcd-agent/etcd-agent-adapt &&
         on_host "$victim" systemctl restart etcd-agent && await_idle_cluster
 }
 

@@ -68,7 +68,7 @@ swap_rpm() { install_rpm host2 jvm --install --replacefiles && exits_with 0 on_h
 
 # Prints the modes of the programs, units and hooks.
 program_modes() {
-    on_host "$1" sh -c 'find /usr/bin/etcd-agentctl /usr/bin/etcd-health.sh /usr/sbin/etcd-agent /usr/lib/etcd-agent \
+    on_host "$1" sh -c 'find /usr/bin/etcd-agentctl /usr/bin/etcd-health.sh /usr/sbin/etcd-agent /usr/libexec/etcd-agent \
         /usr/lib/systemd/system/etcd-agent* /etc/etcd-agent/backup.d -printf "%p %M %u\n" | sort'
 }
 

@@ -18,7 +18,7 @@ reload_changes_runtime_directory() {
 scenario_platform_helper_unavailable() {
     assert on_host host1 systemctl stop etcd-agent-helper.socket && assert exits_with 2 on_host host1 etcd-agent --check-config &&
         assert output_contains 'cannot stop or start etcd' && assert exits_with 3 ctl host1 gates && assert output_contains unit-state &&
-        assert exits_with 3 ctl host1 rolling-restart -y && assert exits_with 3 ctl host1 restart && assert run_printed host1 /usr/lib/etcd-agent/ &&
+        assert exits_with 3 ctl host1 rolling-restart -y && assert exits_with 3 ctl host1 restart && assert run_printed host1 /usr/libexec/etcd-agent/ &&
         assert await 60 on_host_quietly host1 etcd-agentctl gates
 }
 

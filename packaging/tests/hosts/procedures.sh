@@ -260,7 +260,7 @@ start_reset_etcd() { on_host "$1" sh -c 'systemctl daemon-reload && systemctl st
 
 # If $discards_data is set, waits for a high-water mark, without which the agent would have nothing to object to.
 start_agent_and_guard() {
-    exits_with 0 on_host "$1" /usr/lib/etcd-agent/etcd-agent-adapt && on_host "$1" systemctl start etcd-agent && enable_guard "$1" || return 1
+    exits_with 0 on_host "$1" /usr/libexec/etcd-agent/etcd-agent-adapt && on_host "$1" systemctl start etcd-agent && enable_guard "$1" || return 1
     [ -z "${discards_data:-}" ] ||
         await 60 grep -qszE '"localMark"[^}]*"index"[ :]*[1-9]' "$(host_root "$1")/var/lib/etcd-agent/high-water.json"
 }

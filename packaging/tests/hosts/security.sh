@@ -164,7 +164,7 @@ scenario_root_agent_follows_no_links() {
 }
 
 # adapt_agent_with [LINE…]: restarts the agent as the current user of etcd's unit, with these [Service] lines.
-adapt_agent_with() { on_host_quietly host1 /usr/lib/etcd-agent/etcd-agent-adapt && restart_agent_with host1 "$@" && await_idle_cluster; }
+adapt_agent_with() { on_host_quietly host1 /usr/libexec/etcd-agent/etcd-agent-adapt && restart_agent_with host1 "$@" && await_idle_cluster; }
 
 # exits_with_error COMMAND…: stores the output in $output.
 exits_with_error() { ! output=$("$@" 2>&1); }

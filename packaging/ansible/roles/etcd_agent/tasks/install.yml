@@ -33,6 +33,6 @@
 # In check mode on a new host, the tasks that need the package's programs and units are skipped.
 - name: Check whether the agent is installed
   ansible.builtin.stat:
-    path: /usr/lib/etcd-agent/etcd-agent
+    path: /usr/sbin/etcd-agent
     get_checksum: false
   register: etcd_agent_program

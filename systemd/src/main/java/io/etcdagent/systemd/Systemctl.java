@@ -17,7 +17,7 @@ public final class Systemctl {
 
     /** The command that repairs a helper that is stopped, or that was set up for another user or unit. */
     public static final String HELPER_REPAIR_COMMAND =
-            "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent-helper.socket etcd-agent";
+            "/usr/libexec/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent-helper.socket etcd-agent";
 
     private static final long MAX_JOB_POLL_MILLIS = 500;
     private static final long EXIT_POLL_MILLIS = 5;

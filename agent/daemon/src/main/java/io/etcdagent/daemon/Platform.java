@@ -108,7 +108,7 @@ public class Platform {
         if (nextStart.user().isPresent() && CurrentUser.isRoot()) {
             throw new UnitException("the agent runs as root, but " + nextStart.unit() + " runs as "
                     + nextStart.user().get()
-                    + ". Run '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
+                    + ". Run '/usr/libexec/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
         }
         return nextStart;
     }

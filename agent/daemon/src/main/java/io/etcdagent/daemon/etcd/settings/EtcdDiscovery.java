@@ -92,7 +92,7 @@ public final class EtcdDiscovery {
         if (service.loadState().equals("not-found") || service.command().isEmpty()) {
             return unknownMember(
                     unit + " does not exist or has no ExecStart= (" + service.loadState() + ")",
-                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), unless kubeadm runs it. Then run: /usr/lib/etcd-agent/etcd-agent-adapt");
+                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), unless kubeadm runs it. Then run: /usr/libexec/etcd-agent/etcd-agent-adapt");
         }
         Reading reading = read(service, deployment);
         Optional<String> proxy = reading.command().proxyCommand();
