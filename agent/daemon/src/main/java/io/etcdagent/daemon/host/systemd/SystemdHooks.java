@@ -294,11 +294,7 @@ public final class SystemdHooks implements Hooks {
 
         private static String describeFailure(String result, String status) {
             return switch (result) {
-                case "exit-code" ->
-                    "203".equals(status)
-                            ? "exit status 203: systemd cannot execute the file; a script needs a shebang line such as"
-                                    + " #!/bin/sh"
-                            : "exit status " + status;
+                case "exit-code" -> "exit status " + status;
                 case "signal", "core-dump" -> "killed by signal " + status;
                 case "timeout" -> "timed out: exceeded the unit's TimeoutStartSec";
                 default -> "failed with result '" + result + "'";

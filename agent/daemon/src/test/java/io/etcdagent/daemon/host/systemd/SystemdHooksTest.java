@@ -102,7 +102,7 @@ class SystemdHooksTest {
     @ParameterizedTest
     @CsvSource({
         "exit-code, 3, exit status 3 (",
-        "exit-code, 203, 'exit status 203: systemd cannot execute the file'",
+        "exit-code, 127, 'exit status 127'",
         "signal, 15, killed by signal 15 (",
         "core-dump, 6, killed by signal 6 (",
         "timeout, 15, 'timed out: exceeded the unit'",
