@@ -11,6 +11,17 @@ scenario_recover_with_shell() {
     select_victim && assert switch_layout shell && assert recover_from_rollback
 }
 
+# Before its version 3.6.8, PGDG's package let only root enter /etc/etcd.
+scenario_recover_with_pgdg_layout() {
+    local data=/var/lib/etcd/default.etcd
+    select_victim && assert move_while_stopped "$(data_directory)" "$data" && assert switch_layout pgdg &&
+        assert exits_with 0 on_host "$victim" /usr/libexec/etcd-agent/etcd-agent-adapt && assert output_lacks warning &&
+        assert exits_with 0 ctl "$victim" gates && assert output_contains 'ok   preflight' || return 1
+    assert on_host "$victim" chown root:root /etc/etcd && assert exits_with 0 on_host "$victim" /usr/libexec/etcd-agent/etcd-agent-adapt &&
+        assert run_printed "$victim" chgrp && assert recover_from_rollback &&
+        assert move_while_stopped "$data" "$(data_directory)" && assert switch_layout environment_file
+}
+
 scenario_recover_with_flags() {
     select_victim && assert switch_layout flags && assert recover_from_rollback
 }
@@ -220,6 +231,14 @@ write_environment_file_layout() { cat >"$1/etc/default/etcd"; }
 write_shell_layout() {
     cat >"$1/etc/etcd/etcd.conf"
     write_etcd_unit "$1" EnvironmentFile=-/etc/etcd/etcd.conf 'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"' Restart=on-failure
+}
+
+# The layout used by the PostgreSQL project's (PGDG) package for RHEL.
+write_pgdg_layout() {
+    sed -e '/^ETCD_DATA_DIR=/s|=.*|=/var/lib/etcd/default.etcd|' -e 's/=\(.*\)/="\1"/' | write_shell_layout "$1" &&
+        printf '%s\n' '[Service]' WorkingDirectory=/var/lib/etcd/ RestartSec=5s '[Unit]' StartLimitIntervalSec=120 StartLimitBurst=10 \
+            >>"$1/etc/systemd/system/etcd.service" &&
+        on_host "$victim" install -d -m 0750 -o etcd -g etcd /etc/etcd
 }
 
 # The layout used by kubeasz.

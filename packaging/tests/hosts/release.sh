@@ -11,8 +11,35 @@ scenario_release_upgrade() {
     # Each version submits a rollout and recovers a member, beside agents of the other.
     assert roll_and_recover host1 && assert roll_and_recover host2 || return 1
     for name in host2 host3; do assert upgrade_agent "$name" || return 1; done
-    assert roll_and_recover host3 && assert for_each_host restart_etcd && expected_down=("${cluster_hosts[@]}")
+    assert roll_and_recover host3 && assert for_each_host restart_etcd && assert await_idle_cluster &&
+        assert verify_report "${cluster_hosts[@]}" && assert scenario_rescue_timer_starts_etcd
 }
+
+# Between unpacking and configuring, which can be minutes apart under apt, the replaced agent is still running.
+scenario_release_unpacked_package() {
+    local file pids
+    [ -r "${PREVIOUS_PACKAGE:-}" ] || fail "set PREVIOUS_PACKAGE to the .deb of the previous release" || return 1
+    pids=$(etcd_pids)
+    assert enable_guard host1 || return 1
+    # A downgrade, and then an upgrade.
+    for file in "$PREVIOUS_PACKAGE" "$agent_package"; do
+        agent_package=$file declare_own_backups host1 && cp "$file" "$(host_root host1)/root/etcd-agent.deb" &&
+            assert exits_with 0 on_host host1 dpkg --unpack /root/etcd-agent.deb && assert guard_cancels_unsafe_restart host1 &&
+            assert restarts_agent host1 exits_with 0 on_host host1 dpkg --configure --pending && assert await_idle_cluster || return 1
+    done
+    assert [ "$(etcd_pids)" = "$pids" ]
+}
+
+# The previous release stops etcd and starts a hook, and this one completes the restart.
+scenario_release_upgrade_during_hook() {
+    [ -r "${PREVIOUS_PACKAGE:-}" ] || fail "set PREVIOUS_PACKAGE to the .deb of the previous release" || return 1
+    expected_down=(host2)
+    assert install_previous_release host2 && assert await_idle_cluster && assert restart_until_breakpoint host2 hook &&
+        assert restarts_agent host2 install_agent host2 && assert clear_breakpoint host2 && assert await 60 member_is_healthy host2 &&
+        wait_for_background
+}
+
+guard_cancels_unsafe_restart() { break_setting "$1" && restart_is_canceled "$1" && repair_setting "$1"; }
 
 install_previous_release() {
     on_host_quietly "$1" dpkg --purge "$(package_name "$agent_runtime")" && agent_package=$PREVIOUS_PACKAGE install_agent "$1"
@@ -23,7 +50,10 @@ upgrade_agent() {
     pids=$(etcd_pids)
     version=$(on_host "$1" etcd-agent --version)
     assert restarts_agent "$1" install_agent "$1" && assert [ "$(on_host "$1" etcd-agent --version)" != "$version" ] &&
-        assert await_idle_cluster && assert guard_is_active "$1" && assert [ "$(etcd_pids)" = "$pids" ] && assert verify_report
+        assert await_idle_cluster && assert guard_is_active "$1" && assert guard_cancels_unsafe_restart "$1" &&
+        assert await_idle_cluster && assert [ "$(etcd_pids)" = "$pids" ] && assert verify_report || return 1
+    # Copies of the example hook of 0.3.0 use this path.
+    assert on_host "$1" /usr/lib/etcd-agent/etcd-agent-check-hook /etc/etcd-agent/backup.d/rehearsal
 }
 
 # roll_and_recover HOST: restarts all members from this host, and then recovers its member.
