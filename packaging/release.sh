@@ -13,6 +13,7 @@ Builds the current commit from scratch, and writes these files to packaging/targ
 
   - etcd-agent and etcd-agent-jvm, each as a .deb and an .rpm
   - a CycloneDX SBOM for each of the two
+  - an archive with etcd-agentctl alone, which needs only Java
   - an archive with the Ansible role
   - the jar of the Java client
   - SHA256SUMS, which 'sha256sum --check' verifies
@@ -33,6 +34,7 @@ create_release() {
     mkdir "$directory"
     cp "$target"/etcd-agent*.{deb,rpm} "$directory"
     cp "$root/protocol/target/etcd-agent-protocol-$version.jar" "$directory"
+    bash "$root/packaging/packages/build/ctl-archive.sh" >"$directory/etcd-agentctl-$version.tar.gz"
     print_sbom etcd-agent-jvm >"$directory/etcd-agent-jvm-$version.cdx.json"
     print_sbom etcd-agent --jdk "$(native_jdk_value JAVA_VERSION)" --graalvm "$(native_builder_version)" >"$directory/etcd-agent-$version.cdx.json"
     git -C "$root" ls-files -z packaging/ansible | tar -c -C "$root" --null -T - --owner=0 --group=0 --numeric-owner --mode=a=rX,u+w \

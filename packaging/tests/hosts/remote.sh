@@ -16,6 +16,15 @@ scenario_remote_command_on_all_hosts() {
         assert on_host host1 systemctl disable -q --now etcd-agent-guard
 }
 
+scenario_remote_portable_archive() {
+    assert create_admin_host && bash "$root/packaging/packages/build/ctl-archive.sh" >"$(host_root "$admin_host")/root/ctl.tar.gz" &&
+        assert on_admin sh -c 'mkdir "$1" && tar -xf /root/ctl.tar.gz -C "$1" && ln -s "$1"/*/bin/etcd-agentctl /root/ctl' sh '/opt/my tools' || return 1
+    output=$(on_admin /root/ctl health 2>&1)
+    assert output_contains '--host ssh://' && assert exits_with 0 on_admin /root/ctl --host ssh://host1,ssh://host2,ssh://host3 health &&
+        assert exits_with 0 on_admin /root/ctl --host ssh://host1 snapshot /root/etcd.db &&
+        assert exits_with 0 on_admin /root/ctl db keys --file /root/etcd.db && host_destroy "$admin_host"
+}
+
 scenario_remote_command_through_list() {
     local logins
     assert create_operator && assert make_leader host1 || return 1

@@ -286,6 +286,7 @@ class AdaptScriptTest {
 
         assertEquals(0, result.exitStatus());
         assertTrue(result.stdout().contains("unit etcd.service not found"), result.stdout());
+        assertTrue(result.stdout().contains("etcd-agentctl --host ssh://"), result.stdout());
         assertEquals(List.of(), generatedFiles());
     }
 

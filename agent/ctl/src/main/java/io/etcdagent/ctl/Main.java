@@ -508,6 +508,11 @@ public final class Main {
                 || unreachable.reason().isOnAgentHost()) {
             notice = steps.apply(notice);
         }
+        if (e instanceof AgentUnreachableException failure
+                && failure.reason() == AgentUnreachableException.Reason.SOCKET_MISSING
+                && steps.origin().address().isEmpty()) {
+            notice = notice.withDetail("If etcd runs on other hosts, use --host ssh://HOST.");
+        }
         if (isDenied(e)
                 && steps.origin()
                         .address()
