@@ -32,8 +32,7 @@
     <!-- Reproducible builds: every archive entry gets this timestamp. -->
     <project.build.outputTimestamp>2026-12-31T00:00:00Z</project.build.outputTimestamp>
 
-    <!-- jetcd 0.8.7 pulls in both Netty 4.1 and 4.2 (192 duplicate classes). This gRPC version is built against
-         Netty 4.2, so all dependencies converge on one Netty. -->
+    <!-- The API server and gRPC share one Netty, so keep the minor version that gRPC is built against. -->
     <netty.version>4.2.22.Final</netty.version>
     <grpc.version>1.86.0</grpc.version>
     <guava.version>33.8.0-jre</guava.version>

@@ -145,7 +145,7 @@
       <artifactId>jazzer-junit</artifactId>
       <scope>test</scope>
     </dependency>
-    <!-- For the example controller in Java. -->
+    <!-- For the example controller for Java 8 and 11. -->
     <dependency>
       <groupId>com.github.jnr</groupId>
       <artifactId>jnr-unixsocket</artifactId>

@@ -14,11 +14,15 @@ import jnr.unixsocket.UnixSocketChannel;
 
 /**
  * An example controller: restarts the local etcd member if the cluster is healthy, and prints the progress. It uses only
- * the HTTP API on the control socket, which {@code /openapi.yaml} describes.
+ * the HTTP API on the control socket, which {@code /openapi.yaml} describes. This is the way for Java 8 and 11, which
+ * have no Unix sockets of their own and cannot run the Java client.
  *
  * <p>Run it as root, with com.github.jnr:jnr-unixsocket, com.google.code.gson:gson and their dependencies in lib:
  *
- * <pre>java -cp 'lib/*' RestartIfHealthy.java /run/etcd-agent/agent.sock 'new settings'</pre>
+ * <pre>
+ * javac -cp 'lib/*' RestartIfHealthy.java
+ * java -cp '.:lib/*' RestartIfHealthy /run/etcd-agent/agent.sock 'new settings'
+ * </pre>
  *
  * <p>Exits with 0 if the member was restarted, 2 for wrong arguments, and otherwise with 1.
  */

@@ -122,18 +122,22 @@ final class ExampleControllerIT {
     private static ProcessResult runJavaExample(TestAgent agent) throws Exception {
         return runJavaExample(
                 "RestartIfHealthy.java",
+                8,
                 ".*/(jnr-|jffi-|asm-|gson-)[^/]*",
                 agent.socket().toString(),
                 "a test");
     }
 
-    private static ProcessResult runJavaExample(String file, String libraryPattern, String first, String second)
-            throws Exception {
+    private static ProcessResult runJavaExample(
+            String file, int release, String libraryPattern, String first, String second) throws Exception {
         String libraries = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
                 .filter(entry -> entry.matches(libraryPattern))
                 .collect(Collectors.joining(File.pathSeparator));
         Process program = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        // The source launcher passes this to the compiler as --release.
+                        "--source",
+                        String.valueOf(release),
                         "-cp",
                         libraries,
                         PROGRAM.resolveSibling(file).toString(),
@@ -172,14 +176,14 @@ final class ExampleControllerIT {
         second.awaitHealthy();
         List<Long> initialPids = pids(second);
 
-        ProcessResult result = runJavaExample("RollingRestart.java", libraries, socket, "change-1");
+        ProcessResult result = runJavaExample("RollingRestart.java", 17, libraries, socket, "change-1");
         List<Long> restartedPids = pids(second);
 
         assertEquals(0, result.status(), result.toString());
         assertTrue(Collections.disjoint(initialPids, restartedPids));
         assertEquals(
                 0,
-                runJavaExample("RollingRestart.java", libraries, socket, "change-1")
+                runJavaExample("RollingRestart.java", 17, libraries, socket, "change-1")
                         .status());
         assertEquals(restartedPids, pids(second));
     }
