@@ -43,9 +43,9 @@
     <avaje-jsonb.version>3.11</avaje-jsonb.version>
     <picocli.version>4.7.7</picocli.version>
     <slf4j.version>2.0.20</slf4j.version>
-    <jspecify.version>1.0.0</jspecify.version>
+    <jspecify.version>1.0.1</jspecify.version>
     <junit.version>6.1.3</junit.version>
-    <archunit.version>1.5.0</archunit.version>
+    <archunit.version>1.5.1</archunit.version>
     <jazzer.version>0.30.0</jazzer.version>
     <snakeyaml-engine.version>3.2</snakeyaml-engine.version>
 
@@ -57,7 +57,7 @@
     <test.module.args/>
     <!-- Set by JaCoCo in the profile "coverage". -->
     <test.coverage.args/>
-    <surefire.version>3.5.4</surefire.version>
+    <surefire.version>3.5.6</surefire.version>
 
     <error-prone.version>2.42.0</error-prone.version>
     <nullaway.version>0.14.3</nullaway.version>
