@@ -11,7 +11,8 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END'
-usage: bash packaging/benchmarks/large.sh [--mib N] [--hosts N] [--rounds N] [--profile DIRECTORY] [PART…]
+usage: bash packaging/benchmarks/large.sh [--mib N] [--hosts N] [--rounds N] [--profile DIRECTORY]
+                                          [--baseline DEB] [PART…]
 
 Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh. Runs the given
 parts, or all of them. Each pair of commands runs in alternating order for three rounds (--rounds).
@@ -34,6 +35,7 @@ if a command fails or the data differs, but not if it misses a performance targe
 The measured host stores its data in /var/tmp, which needs four times the size of the database. The other two store
 theirs in memory, so that they do not share its disk. The machine needs five times that size in memory.
 
+--baseline compares the backup with that of another package of the same runtime, instead of with etcdctl.
 --profile writes each command's output and a CPU profile to the directory. It requires perf, and slows the commands down.
 END
 }
@@ -106,6 +108,7 @@ host_etcdctl() {
 }
 
 variant_backup() { ctl "$subject" backup now; }
+variant_baseline() { variant_backup; }
 variant_save() { host_etcdctl "$subject" "$subject" snapshot save "$snapshot_file"; }
 variant_check() { ctl "$subject" db check --file "$snapshot_file"; }
 variant_sha256() { on_host "$subject" openssl sha256 "$snapshot_file"; }
@@ -150,7 +153,7 @@ measure() {
     printf '%s\n' "$duration" >>"$results/results-$1"
     printf '%-10s %8s s\n' "$1" "$duration"
     # Recorded every time, because a recovery can restart the agent.
-    for_each_host agent_memory_mib VmHWM >>"$results/peak-memory"
+    [ "$1" = baseline ] || for_each_host agent_memory_mib VmHWM >>"$results/peak-memory"
     if [ -n "$profile_directory" ]; then
         kill "$profiler_pid"
         wait "$profiler_pid"
@@ -192,6 +195,17 @@ measure_snapshot() {
     tail -n +2 "$hosts_work/latencies" | sort -n |
         awk '{ v[NR] = $1 } END { print 1000 * v[int((NR * 99 + 99) / 100)] }' | tee -a "$results/results-$1-p99" |
         xargs printf '  p99 write %7.1f ms\n'
+}
+
+# measure_package backup|baseline: installs the variant's package first, so that both start with a new process.
+measure_package() {
+    if [ "$1" = baseline ]; then switch_package "$baseline_package"; else switch_package "$agent_package"; fi
+    measure_snapshot "$1"
+}
+
+switch_package() {
+    local agent_package=$1
+    install_agent "$subject" || die "cannot install $1"
 }
 
 delete_snapshots() { on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete; }
@@ -239,7 +253,13 @@ run_empty_parts() {
 
 run_large_parts() {
     for_each_host disable_rehearsal || die "cannot disable the rehearsal"
-    ! is_selected backup || alternate measure_snapshot backup save
+    if is_selected backup && [ -n "$baseline_package" ]; then
+        alternate measure_package baseline backup
+        # After an even number of rounds, the baseline is installed.
+        [ $((rounds % 2)) = 1 ] || switch_package "$agent_package"
+    elif is_selected backup; then
+        alternate measure_snapshot backup save
+    fi
     if is_selected check; then
         on_host "$subject" test -e "$snapshot_file" || variant_save >/dev/null 2>&1 || die "cannot save a snapshot"
         alternate measure check sha256
@@ -267,9 +287,10 @@ provide_recent_backup() {
 schedule_backups() { on_host "$1" sh -c 'echo ETCD_AGENT_BACKUP_INTERVAL=6h >>/etc/default/etcd-agent && systemctl restart etcd-agent'; }
 has_published_backup() { sleep 1 && [ -n "$(etcdctl_on "$subject" get /etcd-agent/backup/latest 2>/dev/null)" ]; }
 
-# compare LABEL VARIANT BASELINE TARGET: prints nothing if the variant was not measured.
+# compare LABEL VARIANT BASELINE TARGET: prints nothing unless both were measured.
 compare() {
-    [ ! -e "$results/results-$2" ] || print_ratio "$1" "$(median <"$results/results-$2")" "$(median <"$results/results-$3")" "$4"
+    [ ! -e "$results/results-$2" ] || [ ! -e "$results/results-$3" ] ||
+        print_ratio "$1" "$(median <"$results/results-$2")" "$(median <"$results/results-$3")" "$4"
 }
 
 # print_value LABEL VALUE TARGET
@@ -278,10 +299,11 @@ print_value() { printf '%-60s %6s   %s\n' "$1" "$2" "$(compare_to_target "$2" "$
 print_summary() {
     local variant
     printf '\nMedians of %s, with a database of %s MiB\n' "$rounds" "$mib"
-    for variant in backup save check sha256 prefixes keys recover backed_up script health endpoints rollout loop; do
+    for variant in backup baseline save check sha256 prefixes keys recover backed_up script health endpoints rollout loop; do
         [ ! -e "$results/results-$variant" ] || printf '%-10s %8s s\n' "$variant" "$(median <"$results/results-$variant")"
     done
     compare 'time, backup now vs. etcdctl snapshot save' backup save 1.2
+    compare 'time, backup now vs. the baseline package' backup baseline 1
     compare 'time, recover vs. script' recover script 1.2
     compare 'time, recover with a recent backup vs. script' backed_up script 0.8
     compare 'time, health vs. etcdctl endpoint health' health endpoints 1
@@ -294,7 +316,7 @@ print_summary() {
 }
 
 main() {
-    mib=1024 hosts=3 rounds=3 profile_directory='' parts=()
+    mib=1024 hosts=3 rounds=3 profile_directory='' baseline_package='' parts=()
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -302,6 +324,7 @@ main() {
             --hosts) hosts=${2:-}; [[ $hosts = [3-7] ]] || die "--hosts needs a number from 3 to 7"; shift 2 ;;
             --rounds) rounds=${2:-}; [ "$rounds" -ge 1 ] 2>/dev/null || die "--rounds needs a number"; shift 2 ;;
             --profile) profile_directory=${2:-}; mkdir -p "$profile_directory" || die "--profile needs a directory"; shift 2 ;;
+            --baseline) baseline_package=${2:-}; [ -f "$baseline_package" ] || die "--baseline needs a .deb"; shift 2 ;;
             idle | health | restart | backup | check | prefixes | recover) parts+=("$1"); shift ;;
             *) usage >&2; exit 2 ;;
         esac
